@@ -4,14 +4,14 @@ use std::error::Error;
 
 /// Formats an error and its chain of sources, separated by colons.
 #[must_use]
-pub fn describe(error: &dyn Error) -> String {
+pub fn format_chain(error: &dyn Error) -> String {
     let chain = std::iter::successors(Some(error), |&error| error.source());
     chain.map(ToString::to_string).collect::<Vec<_>>().join(": ")
 }
 
 /// The errors of a command that continues with the next file when one is invalid.
 #[derive(Debug, thiserror::Error)]
-#[error("{}", .0.iter().map(|error| describe(error)).collect::<Vec<_>>().join("\n"))]
+#[error("{}", .0.iter().map(|error| format_chain(error)).collect::<Vec<_>>().join("\n"))]
 pub struct BatchError<E: Error>(pub Vec<E>);
 
 /// Checks every input, even after a failure, and returns whether all of them passed.

@@ -47,7 +47,7 @@ pub fn write(path: &Path, content: impl AsRef<[u8]>) -> Result<(), FileError> {
 }
 
 /// Replaces each directory by the files below it that have one of the extensions, sorted by path.
-pub fn expand(
+pub fn expand_dirs(
     paths: &[impl AsRef<Path>],
     extensions: &'static [&'static str],
 ) -> Result<Vec<PathBuf>, FileError> {
@@ -57,14 +57,14 @@ pub fn expand(
             expanded.push(path.into());
             continue;
         }
-        let before = expanded.len();
+        let previous_len = expanded.len();
         for entry in walkdir::WalkDir::new(path).follow_links(true).sort_by_file_name() {
             let file = entry.map_err(io::Error::from).map_err(read_error(path))?.into_path();
             if file.is_file() && extensions.iter().any(|it| file.extension() == Some(it.as_ref())) {
                 expanded.push(file);
             }
         }
-        if expanded.len() == before {
+        if expanded.len() == previous_len {
             return Err(FileError::NoMatch { path: path.into(), extensions });
         }
     }

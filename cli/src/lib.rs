@@ -9,7 +9,7 @@ pub mod fs;
 pub mod isolation;
 pub mod node;
 pub mod placement;
-pub mod raft_tables;
+pub mod raft_tests;
 pub mod router;
 pub mod scenario;
 pub mod sql;

@@ -8,7 +8,7 @@ use clap::Parser;
 use shardlab_cli::placement::{compare, rebalance, shard_key};
 use shardlab_cli::scenario::{interleavings, keywords, link, run};
 use shardlab_cli::sql::{tpch, workload};
-use shardlab_cli::{check, isolation, node, raft_tables, router, sql, sweep, vectors};
+use shardlab_cli::{check, isolation, node, raft_tests, router, sql, sweep, vectors};
 
 /// Simulations make millions of small allocations, which mimalloc serves faster than the system.
 #[global_allocator]
@@ -39,7 +39,7 @@ enum Command {
     Place(compare::PlaceArgs),
     /// Recommend a shard key for a CSV table.
     #[command(alias = "key")]
-    ShardKey(shard_key::KeyArgs),
+    ShardKey(shard_key::ShardKeyArgs),
     /// Plan the shard moves that balance a set of groups.
     Rebalance(rebalance::RebalanceArgs),
     /// Run every interleaving of a scenario's transactions and count anomalies and aborts.
@@ -89,7 +89,7 @@ enum Command {
     ///
     /// Exits with 1 if an entry fails.
     #[command(alias = "tables")]
-    RaftTests(raft_tables::TablesArgs),
+    RaftTests(raft_tests::RaftTestArgs),
     /// Check hash functions, placement and ID formats against test vectors.
     ///
     /// Exits with 1 if a vector does not match.
@@ -100,7 +100,7 @@ enum Command {
     ///
     /// Exits with 1 if the history is invalid or undecided, and with 2 if a node fails.
     #[command(alias = "route")]
-    Maelstrom(router::RouteArgs),
+    Maelstrom(router::MaelstromArgs),
 }
 
 /// Returns whether all checks of the command passed.
@@ -111,7 +111,7 @@ fn execute(command: Command) -> Result<bool, Box<dyn Error>> {
         Command::Run(args) => run::run(&args)?,
         Command::Link(args) => link::link(&args)?,
         Command::Place(args) => compare::place(&args)?,
-        Command::ShardKey(args) => shard_key::key(&args)?,
+        Command::ShardKey(args) => shard_key::recommend(&args)?,
         Command::Rebalance(args) => rebalance::run(&args)?,
         Command::Interleavings(args) => interleavings::interleavings(&args)?,
         Command::Sweep(args) => sweep::sweep(&args)?,
@@ -121,10 +121,10 @@ fn execute(command: Command) -> Result<bool, Box<dyn Error>> {
         Command::Slt(args) => sql::slt(&args)?,
         Command::Tpch(args) => tpch::tpch(&args)?,
         Command::Workload(args) => workload::workload(&args)?,
-        Command::RaftTests(args) => raft_tables::tables(&args)?,
+        Command::RaftTests(args) => raft_tests::run(&args)?,
         Command::Vectors(args) => vectors::vectors(&args)?,
         Command::Node(args) => node::node(&args)?,
-        Command::Maelstrom(args) => router::route(&args)?,
+        Command::Maelstrom(args) => router::run(&args)?,
     })
 }
 
@@ -148,7 +148,7 @@ fn main() -> ExitCode {
         Ok(true) => ExitCode::SUCCESS,
         Ok(false) => ExitCode::FAILURE,
         Err(error) => {
-            eprintln!("{}", shardlab_cli::error::describe(&*error));
+            eprintln!("{}", shardlab_cli::error::format_chain(&*error));
             ExitCode::from(2)
         }
     }

@@ -17,7 +17,7 @@ pub fn spinner(label: &str) -> ProgressBar {
 
 /// A progress bar with `length` steps; hidden if standard error is not a terminal.
 #[must_use]
-pub fn bar(label: &str, length: u64) -> ProgressBar {
+pub fn progress_bar(label: &str, length: u64) -> ProgressBar {
     let template = "{prefix} {bar:30} {pos}/{len} {elapsed} {wide_msg}";
     let style = ProgressStyle::with_template(template);
     ProgressBar::new(length)
@@ -27,13 +27,13 @@ pub fn bar(label: &str, length: u64) -> ProgressBar {
 
 /// A duration in a compact form: `850ms`, `12.3s`, `6m12s`.
 #[must_use]
-pub fn duration(span: Duration) -> String {
-    let seconds = span.as_secs();
+pub fn format_duration(duration: Duration) -> String {
+    let seconds = duration.as_secs();
     if seconds >= 60 {
         format!("{}m{:02}s", seconds / 60, seconds % 60)
     } else if seconds >= 1 {
-        format!("{:.1}s", span.as_secs_f64())
+        format!("{:.1}s", duration.as_secs_f64())
     } else {
-        format!("{}ms", span.as_millis())
+        format!("{}ms", duration.as_millis())
     }
 }

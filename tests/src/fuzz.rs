@@ -93,11 +93,11 @@ impl<'a> TextFuzzer<'a> {
     pub fn mutate_chars(&mut self, valid: &str) -> String {
         let mut chars: Vec<char> = valid.chars().collect();
         for _ in 0..=self.rng.below(4) {
-            let at = self.random_index(chars.len() + 1);
+            let index = self.random_index(chars.len() + 1);
             match self.rng.below(4) {
-                0 => chars.truncate(at),
-                1 => chars.insert(at, self.random_char()),
-                _ if at < chars.len() => chars[at] = self.random_char(),
+                0 => chars.truncate(index),
+                1 => chars.insert(index, self.random_char()),
+                _ if index < chars.len() => chars[index] = self.random_char(),
                 _ => chars.push(self.random_char()),
             }
         }
@@ -139,13 +139,13 @@ impl<'a> TextFuzzer<'a> {
         let Some(example) = self.examples.get(index) else { return self.random_tokens() };
         let mut lines: Vec<String> = example.lines().map(str::to_owned).collect();
         for _ in 0..=self.rng.below(5) {
-            let (one, other) = (self.random_index(lines.len()), self.random_index(lines.len()));
-            let Some(line) = lines.get(one).cloned() else { break };
+            let (first, second) = (self.random_index(lines.len()), self.random_index(lines.len()));
+            let Some(line) = lines.get(first).cloned() else { break };
             match self.rng.below(6) {
-                0 => drop(lines.remove(one)),
-                1 => lines.insert(other, line),
-                2 => lines.swap(one, other),
-                _ => lines[one] = self.mutate_line(&line),
+                0 => drop(lines.remove(first)),
+                1 => lines.insert(second, line),
+                2 => lines.swap(first, second),
+                _ => lines[first] = self.mutate_line(&line),
             }
         }
         lines.join("\n")
@@ -156,11 +156,11 @@ impl<'a> TextFuzzer<'a> {
             return self.mutate_chars(line);
         }
         let mut words: Vec<&str> = line.split(' ').collect();
-        let (at, piece) = (self.random_index(words.len()), self.random_index(TOKENS.len()));
+        let (index, token) = (self.random_index(words.len()), self.random_index(TOKENS.len()));
         match self.rng.below(3) {
-            0 => words.insert(at, TOKENS[piece]),
-            1 => drop(words.remove(at)),
-            _ => words[at] = TOKENS[piece],
+            0 => words.insert(index, TOKENS[token]),
+            1 => drop(words.remove(index)),
+            _ => words[index] = TOKENS[token],
         }
         words.join(" ")
     }
@@ -171,11 +171,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_same_seed_makes_the_same_noise() {
+    fn output_is_determined_by_the_seed() {
         let examples = ["title x\nring a: 4 nodes\nat 1s crash n3\n".to_owned()];
         let texts = |seed| {
-            let mut noise = TextFuzzer::new(&examples, seed);
-            (0..200).map(|_| noise.text()).collect::<Vec<_>>()
+            let mut fuzzer = TextFuzzer::new(&examples, seed);
+            (0..200).map(|_| fuzzer.text()).collect::<Vec<_>>()
         };
         assert_eq!(texts(1), texts(1));
         assert_ne!(texts(1), texts(2));

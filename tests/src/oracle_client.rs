@@ -33,12 +33,12 @@ impl OracleClient {
     pub fn check_vectors(&mut self, paths: &[PathBuf]) -> Result<Vec<String>, String> {
         let mut failures = Vec::new();
         for path in paths {
-            let file =
-                VectorFile::read(path).map_err(|error| shardlab_cli::error::describe(&error))?;
-            let answers = self.evaluate(&file.requests())?;
+            let file = VectorFile::read(path)
+                .map_err(|error| shardlab_cli::error::format_chain(&error))?;
+            let responses = self.evaluate(&file.requests())?;
             failures.extend(
-                file.grade(&answers)
-                    .map_err(|error| shardlab_cli::error::describe(&error))?
+                file.tally(&responses)
+                    .map_err(|error| shardlab_cli::error::format_chain(&error))?
                     .failures,
             );
         }
@@ -47,18 +47,21 @@ impl OracleClient {
 
     pub fn evaluate(&mut self, requests: &[String]) -> Result<Vec<String>, String> {
         match self {
-            Self::Native => Ok(requests.iter().map(|request| oracle::answer(request)).collect()),
+            Self::Native => {
+                Ok(requests.iter().map(|request| oracle::check_vector(request)).collect())
+            }
             Self::Browser { window, .. } => {
-                let mut answers = Vec::new();
+                let mut responses = Vec::new();
                 for batch in requests.chunks(BATCH) {
                     let script = "return arguments[0].map(request => window.oracle(request));";
                     let response = window.run(script, &[json!(batch)])?;
-                    let response = response.as_array().ok_or("the oracle did not return an array")?;
-                    answers.extend(
+                    let response =
+                        response.as_array().ok_or("the oracle did not return an array")?;
+                    responses.extend(
                         response.iter().map(|it| it.as_str().unwrap_or_default().to_owned()),
                     );
                 }
-                Ok(answers)
+                Ok(responses)
             }
         }
     }
@@ -66,15 +69,15 @@ impl OracleClient {
     /// Returns the checker's verdict as JSON.
     pub fn check_history(
         &mut self,
-        kind: &str,
+        format: &str,
         bytes: &[u8],
         budget: u64,
     ) -> Result<String, String> {
         match self {
-            Self::Native => Ok(oracle::judge(kind, bytes, budget)),
+            Self::Native => Ok(oracle::check_history(format, bytes, budget)),
             Self::Browser { window, .. } => {
                 // Encode as Latin-1 so that invalid UTF-8 survives.
-                let letters: String = bytes.iter().map(|byte| char::from(*byte)).collect();
+                let latin1: String = bytes.iter().map(|byte| char::from(*byte)).collect();
                 let script = "
                     const bytes = Uint8Array.from(arguments[1], letter => letter.charCodeAt(0));
                     const began = performance.now();
@@ -83,7 +86,8 @@ impl OracleClient {
                         answer.microseconds = Math.round(1000 * (performance.now() - began));
                     }
                     return JSON.stringify(answer);";
-                let response = window.run(script, &[json!(kind), json!(letters), json!(budget)])?;
+                let response =
+                    window.run(script, &[json!(format), json!(latin1), json!(budget)])?;
                 Ok(response.as_str().ok_or("the checker did not return a string")?.to_owned())
             }
         }

@@ -196,7 +196,7 @@ pub fn normalize_response(lines: &[String]) -> String {
         rows.sort_unstable();
         return rows.join(",");
     };
-    let known = [
+    let labels = [
         ("due to concurrent", "concurrent-update"),
         ("due to read/write", "serialization-failure"),
         ("deadlock", "deadlock"),
@@ -206,6 +206,6 @@ pub fn normalize_response(lines: &[String]) -> String {
         ("savepoint", "invalid-savepoint"),
         ("foreign key", "foreign-key-violation"),
     ];
-    let word = known.iter().find(|(part, _)| error.contains(part));
-    word.map_or_else(|| error.clone(), |(_, word)| (*word).to_owned())
+    let label = labels.iter().find(|(fragment, _)| error.contains(fragment));
+    label.map_or_else(|| error.clone(), |(_, label)| (*label).to_owned())
 }

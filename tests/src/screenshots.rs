@@ -13,7 +13,7 @@ use crate::webdriver::{Engine, Window};
 #[derive(Debug, Clone, clap::Args)]
 pub struct ScreenshotOptions {
     /// URL suffixes (`#…` or `?…`). Defaults to the start page.
-    states: Vec<String>,
+    url_suffixes: Vec<String>,
     /// Output directory.
     #[arg(long)]
     out: Option<PathBuf>,
@@ -46,17 +46,20 @@ pub fn run(options: &ScreenshotOptions) -> Result<(), String> {
     }
     let site = StaticServer::open(dist)?;
     let out = options.out.clone().unwrap_or_else(|| paths::scratch().join("look"));
-    let states =
-        if options.states.is_empty() { vec![String::new()] } else { options.states.clone() };
+    let url_suffixes = if options.url_suffixes.is_empty() {
+        vec![String::new()]
+    } else {
+        options.url_suffixes.clone()
+    };
     let window = Window::open(Engine::Chromium)?;
-    for (number, state) in states.iter().enumerate() {
+    for (index, url_suffix) in url_suffixes.iter().enumerate() {
         for width in &options.width {
             for theme in &options.theme {
-                let name = format!("{}-{width}-{theme}", name(number, state));
+                let name = format!("{}-{width}-{theme}", name(index, url_suffix));
                 emulate_device(&window, *width, theme)?;
                 // A fragment change alone does not reload.
                 window.navigate("about:blank")?;
-                window.navigate(&format!("{}{state}", site.address()))?;
+                window.navigate(&format!("{}{url_suffix}", site.address()))?;
                 wait_for_startup(&window).unwrap_or_else(|error| eprintln!("{name}: {error}"));
                 std::thread::sleep(Duration::from_millis(options.settle));
                 let shot = |suffix: &str| -> Result<(), String> {
@@ -100,20 +103,25 @@ fn run_step(
     step: &str,
     shot: &dyn Fn(&str) -> Result<(), String>,
 ) -> Result<(), String> {
-    let (verb, rest) = step.split_once(' ').unwrap_or((step, ""));
-    match verb {
-        "click" => window.click(rest)?,
-        "hover" => window.hover(rest)?,
-        "key" => window.key(rest)?,
-        "type" => window.type_text(rest)?,
-        "script" => println!("  script {}", window.run(rest, &[])?),
-        "shot" => return shot(&format!("-{rest}")),
+    let (action, argument) = step.split_once(' ').unwrap_or((step, ""));
+    match action {
+        "click" => window.click(argument)?,
+        "hover" => window.hover(argument)?,
+        "key" => window.key(argument)?,
+        "type" => window.type_text(argument)?,
+        "script" => println!("  script {}", window.run(argument, &[])?),
+        "shot" => return shot(&format!("-{argument}")),
         "wait" => {
-            let millis = rest.parse().map_err(|_| "wait takes milliseconds".to_owned())?;
+            let millis = argument.parse().map_err(|_| "wait takes milliseconds".to_owned())?;
             std::thread::sleep(Duration::from_millis(millis));
             return Ok(());
         }
-        _ => return Err("unknown step; expected one of: click, hover, key, type, wait, script, shot".to_owned()),
+        _ => {
+            return Err(
+                "unknown step; expected one of: click, hover, key, type, wait, script, shot"
+                    .to_owned(),
+            );
+        }
     }
     // Let the page render the result.
     std::thread::sleep(Duration::from_millis(250));
@@ -139,8 +147,8 @@ fn screenshot(
 }
 
 /// Derives a file name from a URL suffix and its index.
-fn name(number: usize, state: &str) -> String {
-    let letters = state.chars().filter(char::is_ascii_alphanumeric).take(24);
-    let word: String = letters.collect();
-    format!("{}-{}", number + 1, if word.is_empty() { "start" } else { &word })
+fn name(index: usize, url_suffix: &str) -> String {
+    let letters = url_suffix.chars().filter(char::is_ascii_alphanumeric).take(24);
+    let slug: String = letters.collect();
+    format!("{}-{}", index + 1, if slug.is_empty() { "start" } else { &slug })
 }

@@ -34,7 +34,7 @@ pub const REDEPLOY: &str = "/redeploy";
 #[derive(Debug, Default)]
 struct ServerState {
     stop: AtomicBool,
-    off: AtomicBool,
+    offline: AtomicBool,
     redeployed: AtomicBool,
     /// Precompressed response bodies.
     compressed: HashMap<PathBuf, (Encoding, Vec<u8>)>,
@@ -147,18 +147,19 @@ fn handle_request(mut stream: TcpStream, dist: &Path, state: &ServerState) {
     let request = lines.next().unwrap_or_default();
     for _ in lines.by_ref().take_while(|line| !line.is_empty()).take(200) {}
     let path = request.split(' ').nth(1).unwrap_or("/");
-    for (word, off, redeployed) in
+    for (control_path, offline, redeployed) in
         [(GO_OFFLINE, true, false), (GO_ONLINE, false, false), (REDEPLOY, false, true)]
     {
-        if path == word {
-            state.off.store(off, Ordering::Relaxed);
+        if path == control_path {
+            state.offline.store(offline, Ordering::Relaxed);
             state.redeployed.store(redeployed, Ordering::Relaxed);
         }
     }
     let redeployed = state.redeployed.load(Ordering::Relaxed);
-    let old = if redeployed { other_build(path.as_bytes(), dist) } else { path.into() };
-    let (found, fault) = locate(dist, &String::from_utf8_lossy(&old)).unzip();
-    if found.is_some() && state.off.load(Ordering::Relaxed) {
+    let original_path =
+        if redeployed { reverse_build_hashes(path.as_bytes(), dist) } else { path.into() };
+    let (found, fault) = locate(dist, &String::from_utf8_lossy(&original_path)).unzip();
+    if found.is_some() && state.offline.load(Ordering::Relaxed) {
         return;
     }
     let fault = fault.flatten();
@@ -170,7 +171,7 @@ fn handle_request(mut stream: TcpStream, dist: &Path, state: &ServerState) {
         } else if redeployed {
             // Scripts and the import section at the start of a wasm file also name hashed files.
             let head = ..body.len().min(1 << 20);
-            body.splice(head, other_build(&body[head], dist));
+            body.splice(head, reverse_build_hashes(&body[head], dist));
         }
         (body, file)
     });
@@ -198,13 +199,14 @@ fn handle_request(mut stream: TcpStream, dist: &Path, state: &ServerState) {
     );
     let body = if request.starts_with("HEAD ") { &[] } else { body };
     let body = if fault == Some(Fault::Dropped) { &body[..body.len() / 2] } else { body };
-    let (one, other) =
+    let (before_stall, after_stall) =
         body.split_at(if fault == Some(Fault::Stalled) { body.len() / 2 } else { 0 });
-    let begun = stream.write_all(head.as_bytes()).and_then(|()| stream.write_all(one));
-    if !one.is_empty() {
+    let write_result =
+        stream.write_all(head.as_bytes()).and_then(|()| stream.write_all(before_stall));
+    if !before_stall.is_empty() {
         std::thread::sleep(FAULT_DELAY);
     }
-    drop(begun.and_then(|()| stream.write_all(other)));
+    drop(write_result.and_then(|()| stream.write_all(after_stall)));
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -226,9 +228,9 @@ const FAULT_DELAY: Duration = Duration::from_secs(9);
 /// Resolves a URL path to a file and its injected fault. Rejects path traversal.
 fn locate(dist: &Path, path: &str) -> Option<(PathBuf, Option<Fault>)> {
     let path = path.split(['?', '#']).next()?;
-    let (path, wrong) = match path.strip_prefix(FAULT_PREFIX) {
-        Some(bad) => {
-            let mut parts = bad.splitn(3, '/');
+    let (path, fault) = match path.strip_prefix(FAULT_PREFIX) {
+        Some(fault_spec) => {
+            let mut parts = fault_spec.splitn(3, '/');
             let fault = match parts.next()? {
                 "missing" => Fault::Missing,
                 "truncated" => Fault::Truncated,
@@ -244,29 +246,30 @@ fn locate(dist: &Path, path: &str) -> Option<(PathBuf, Option<Fault>)> {
         }
         None => (path.strip_prefix(BASE_PATH)?, None),
     };
-    if path.split('/').any(|step| step == "..") {
+    if path.split('/').any(|segment| segment == "..") {
         return None;
     }
     let file = dist.join(path);
-    Some((if file.is_dir() { file.join("index.html") } else { file }, wrong))
+    Some((if file.is_dir() { file.join("index.html") } else { file }, fault))
 }
 
 /// Simulates another build by reversing every build ID and file hash. This is its own inverse.
-fn other_build(bytes: &[u8], dist: &Path) -> Vec<u8> {
-    let is_hash = |word: &&str| word.len() == 16 && word.bytes().all(|it| it.is_ascii_hexdigit());
-    let offline = std::fs::read_to_string(dist.join("offline.js")).unwrap_or_default();
-    let hashes = offline.split(|letter: char| !letter.is_ascii_alphanumeric()).filter(is_hash);
+fn reverse_build_hashes(bytes: &[u8], dist: &Path) -> Vec<u8> {
+    let is_hash = |hash: &&str| hash.len() == 16 && hash.bytes().all(|it| it.is_ascii_hexdigit());
+    let service_worker = std::fs::read_to_string(dist.join("offline.js")).unwrap_or_default();
+    let hashes =
+        service_worker.split(|letter: char| !letter.is_ascii_alphanumeric()).filter(is_hash);
     let hashes: BTreeSet<&str> = hashes.collect();
     let mut bytes = bytes.to_vec();
-    for word in hashes {
-        let reversed: Vec<u8> = word.bytes().rev().collect();
-        let (word, mut at) = (word.as_bytes(), 0);
+    for hash in hashes {
+        let reversed: Vec<u8> = hash.bytes().rev().collect();
+        let (hash, mut at) = (hash.as_bytes(), 0);
         while let Some(found) =
-            bytes[at..].windows(word.len()).position(|it| it == word || it == reversed)
+            bytes[at..].windows(hash.len()).position(|it| it == hash || it == reversed)
         {
             at += found;
-            bytes[at..at + word.len()].reverse();
-            at += word.len();
+            bytes[at..at + hash.len()].reverse();
+            at += hash.len();
         }
     }
     bytes
@@ -292,11 +295,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_files_of_the_folder_are_found() {
+    fn locate_parses_faults_and_rejects_outside_paths() {
         let dist = Path::new("dist");
         let found = |path| locate(dist, path);
         assert_eq!(found("/some/folder/a.js?x=1"), Some((dist.join("a.js"), None)));
-        assert_eq!(found("/fault/truncated/js/a.js"), Some((dist.join("a.js"), Some(Fault::Truncated))));
+        assert_eq!(
+            found("/fault/truncated/js/a.js"),
+            Some((dist.join("a.js"), Some(Fault::Truncated)))
+        );
         assert_eq!(found("/fault/truncated/wasm/a.js"), Some((dist.join("a.js"), None)));
         assert_eq!(found("/a.js"), None);
         assert_eq!(found("/some/folder/../secret"), None);

@@ -24,7 +24,8 @@ const NOT_APPLICABLE: &str = "does not apply: ";
 
 /// Each case ID with its test names or exemption.
 fn rows() -> Vec<(String, String)> {
-    let table = paths::read(&paths::root().join("tests/golden/table/raft.txt")).expect("failed to read the table");
+    let table = paths::read(&paths::root().join("tests/golden/table/raft.txt"))
+        .expect("failed to read the table");
     let row = |line: &str| {
         let (id, rest) = line.split_once(' ').expect("each row has an ID and a value");
         (id.to_owned(), rest.trim().to_owned())

@@ -1,7 +1,7 @@
 //! Behaviour that involves more than one lab.
 
 use shardlab::LABS;
-use shardlab::labs::quorum::fact::{hints, key_replicas, merkle_diffs, most_divergent_key};
+use shardlab::labs::quorum::inspect::{hints, key_replicas, merkle_diffs, most_divergent_key};
 use shardlab::scenario::parse;
 use shardlab::session::Session;
 use shardlab_testkit::{assert_holds, open, run_headless};
@@ -20,7 +20,7 @@ fn commands_of_another_lab_are_rejected() {
 }
 
 #[test]
-fn a_transaction_step_on_a_ring_is_marked() {
+fn transaction_step_on_a_ring_is_rejected() {
     let text = "ring 3 nodes\nt1: commit";
     let (_, diagnostics) = parse(LABS, text);
     let [diagnostic] = &diagnostics[..] else { panic!("{diagnostics:?}") };
@@ -31,8 +31,14 @@ fn a_transaction_step_on_a_ring_is_marked() {
 #[test]
 fn quorum_views_of_a_ring_are_empty() {
     let ring = open(LABS, "ring 3 nodes\n");
-    assert_eq!((merkle_diffs(ring.site(0)), key_replicas(ring.site(0), "x")), (None, None));
-    assert_eq!((most_divergent_key(ring.site(0)), hints(ring.site(0)).len()), (None, 0));
+    assert_eq!(
+        (merkle_diffs(ring.cluster_nodes(0)), key_replicas(ring.cluster_nodes(0), "x")),
+        (None, None)
+    );
+    assert_eq!(
+        (most_divergent_key(ring.cluster_nodes(0)), hints(ring.cluster_nodes(0)).len()),
+        (None, 0)
+    );
 }
 
 /// The leader compacts several times during one snapshot transfer. The wiped replica must catch up
@@ -53,6 +59,10 @@ fn a_wiped_replica_catches_up_while_writes_go_on() {
 
 #[test]
 fn an_invariant_of_another_lab_suggests_the_local_one() {
-    let hints = Session::open(LABS, "transfers 3 shards\nexpect serializable\n").diagnostics();
-    assert!(hints[0].message.ends_with("did you mean `serializable-transfers`?"), "{hints:?}");
+    let diagnostics =
+        Session::open(LABS, "transfers 3 shards\nexpect serializable\n").diagnostics();
+    assert!(
+        diagnostics[0].message.ends_with("did you mean `serializable-transfers`?"),
+        "{diagnostics:?}"
+    );
 }

@@ -51,7 +51,10 @@ fn parser_never_panics_and_printing_round_trips() {
         if diagnostics.is_empty() {
             valid_count.fetch_add(1, Ordering::Relaxed);
             let (reparsed, new_diagnostics) = scenario::parse(LABS, &printed);
-            assert!(new_diagnostics.is_empty(), "{new_diagnostics:?} after printing and reparsing {text:?}");
+            assert!(
+                new_diagnostics.is_empty(),
+                "{new_diagnostics:?} after printing and reparsing {text:?}"
+            );
             assert_eq!(scenario::print(&reparsed), printed, "printing is not stable for {text:?}");
             assert_eq!(
                 semantic_content(&reparsed),

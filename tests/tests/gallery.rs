@@ -172,9 +172,9 @@ fn trace_is_stable_under_seeking_printing_and_reordering() {
             ("printing", hash(&printed(text))),
             ("reordering statements", hash(&reorder_timed_statements(text))),
         ];
-        let blamed =
+        let causes =
             variants.iter().filter(|variant| variant.1 != expected).map(|variant| variant.0);
-        differing.push(format!("{name}: {}", blamed.collect::<Vec<_>>().join(", ")));
+        differing.push(format!("{name}: {}", causes.collect::<Vec<_>>().join(", ")));
     }
     assert!(differing.is_empty(), "the trace changed under:\n{}", differing.join("\n"));
 }
@@ -209,9 +209,9 @@ fn reorder_timed_statements(text: &str) -> String {
 #[test]
 fn links_round_trip_and_stay_short() {
     for (name, text) in gallery() {
-        let packed = encode_link(&text);
-        assert_eq!(decode_link(&packed).as_deref(), Ok(text.as_str()), "{name}");
-        assert!(packed.len() < 2_000, "{name}: the link has {} characters", packed.len());
+        let link = encode_link(&text);
+        assert_eq!(decode_link(&link).as_deref(), Ok(text.as_str()), "{name}");
+        assert!(link.len() < 2_000, "{name}: the link has {} characters", link.len());
     }
 }
 

@@ -6,7 +6,7 @@ use shardlab_testkit::report_skipped;
 fn every_published_listing_of_hermitage_is_replayed() {
     let folder = harness::paths::root().join("../shared/outside/hermitage");
     match folder.is_dir() {
-        true => assert!(shardlab_cli::isolation::hermitage::isolation(&folder).unwrap()),
+        true => assert!(shardlab_cli::isolation::hermitage::run(&folder).unwrap()),
         false => report_skipped("../shared/outside/hermitage is missing"),
     }
 }

@@ -30,8 +30,9 @@ fn query_postgres(server: &Server, statements: &[String]) -> Vec<Vec<String>> {
         "set client_min_messages = error; drop schema public cascade; create schema public;\n",
     );
     for statement in statements {
-        text +=
-            &format!("{statement};\n\\if :ERROR\n\\echo ERROR :SQLSTATE\n\\endif\n\\echo {RESULT_DELIMITER}\n");
+        text += &format!(
+            "{statement};\n\\if :ERROR\n\\echo ERROR :SQLSTATE\n\\endif\n\\echo {RESULT_DELIMITER}\n"
+        );
     }
     let mut input = process.stdin.take().expect("stdin is piped");
     // Write from another thread, or psql could deadlock on a full output pipe.
@@ -59,7 +60,7 @@ fn fixtures_match_postgres() {
             return;
         }
     };
-    let files = paths::files(&paths::root().join("core/sql/src/tests/agreed"));
+    let files = paths::files(&paths::root().join("core/sql/src/tests/postgres_fixtures"));
     assert!(files.len() >= 5, "{files:?}");
     for path in files {
         let text = paths::read(&path).expect("the file can be read");

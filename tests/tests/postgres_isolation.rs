@@ -17,14 +17,14 @@ fn condition(filter: Filter) -> String {
     match filter {
         Filter::All => String::from("true"),
         Filter::Key(key) => format!("id = {key}"),
-        Filter::Range(first, count) => format!("id >= {first} and id < {first} + {count}"),
+        Filter::Range { first, count } => format!("id >= {first} and id < {first} + {count}"),
         Filter::Keys(key_set) => {
             let keys: Vec<String> =
                 (0..64).filter(|key| key_set.contains(*key)).map(|key| key.to_string()).collect();
             format!("id in ({})", keys.join(", "))
         }
         Filter::Value(value) => format!("value = {value}"),
-        Filter::Multiple(divisor) => format!("value % {divisor} = 0"),
+        Filter::MultipleOf(divisor) => format!("value % {divisor} = 0"),
     }
 }
 
@@ -52,7 +52,7 @@ fn sql(statement: Statement) -> String {
     }
 }
 
-fn format_step(step: &StatementStatus) -> String {
+fn format_status(step: &StatementStatus) -> String {
     match step {
         StatementStatus::Done(StatementOutput::Rows(rows)) => {
             let rows: Vec<String> =
@@ -63,9 +63,11 @@ fn format_step(step: &StatementStatus) -> String {
         StatementStatus::Blocked(_) => String::from("blocked"),
         StatementStatus::Failed(TxnError::ConcurrentUpdate(_)) => String::from("concurrent-update"),
         StatementStatus::Failed(TxnError::Locked(_)) => String::from("lock-not-available"),
-        StatementStatus::Failed(TxnError::SerializationFailure) => String::from("serialization-failure"),
+        StatementStatus::Failed(TxnError::SerializationFailure) => {
+            String::from("serialization-failure")
+        }
         StatementStatus::Failed(TxnError::Deadlock) => String::from("deadlock"),
-        StatementStatus::Failed(TxnError::Exists) => String::from("unique-violation"),
+        StatementStatus::Failed(TxnError::DuplicateKey) => String::from("unique-violation"),
         StatementStatus::Failed(TxnError::NoSavepoint) => String::from("invalid-savepoint"),
         StatementStatus::Failed(TxnError::Aborted) => String::from("aborted"),
         StatementStatus::Failed(other) => format!("{other:?}"),
@@ -76,7 +78,7 @@ fn random_statement(rng: &mut Rng) -> Statement {
     let filter = |rng: &mut Rng| match rng.below(7) {
         0 => Filter::All,
         1 => Filter::Value(10 * rng.between(1, 4) as i64),
-        2 => Filter::Multiple(rng.between(3, 4) as i64),
+        2 => Filter::MultipleOf(rng.between(3, 4) as i64),
         3 => {
             let keys = KeySet::default().with(rng.between(1, 2) as i64);
             Filter::Keys(keys.with(rng.between(3, 4) as i64))
@@ -127,11 +129,11 @@ fn has_serial_order(engine: &Engine, remaining: &[Script], rows: &[(i64, i64)]) 
         let is_same = remaining.remove(first).into_iter().all(|step| match step {
             // Skipping locked rows is not serializable, by design.
             (_, None) | (SessionOp::Statement(Statement::Lock(_, WaitPolicy::Skip)), _) => true,
-            (SessionOp::Statement(it), Some(answer)) => {
-                engine.execute(id, it) == StatementStatus::Done(answer)
+            (SessionOp::Statement(it), Some(output)) => {
+                engine.execute(id, it) == StatementStatus::Done(output)
             }
-            (SessionOp::Savepoint(it), Some(answer)) => {
-                engine.savepoint(id, it) == StatementStatus::Done(answer)
+            (SessionOp::Savepoint(it), Some(output)) => {
+                engine.savepoint(id, it) == StatementStatus::Done(output)
             }
         });
         engine.commit(id);
@@ -169,7 +171,7 @@ impl Trial<'_> {
         if ours == "deadlock" || theirs == "deadlock" {
             return Some(TrialOutcome::Deadlock);
         }
-        let aborted = |word: &str| word == "serialization-failure";
+        let aborted = |result: &str| result == "serialization-failure";
         if level == IsolationLevel::Serializable && (aborted(ours) || aborted(theirs)) {
             return Some(TrialOutcome::SerializationMismatch { ours: aborted(ours) });
         }
@@ -180,10 +182,10 @@ impl Trial<'_> {
     fn record_result(&mut self, session: usize, ours: &StatementStatus, level: IsolationLevel) {
         self.waiting[session] = matches!(ours, StatementStatus::Blocked(_));
         match (ours, self.scripts[session].last_mut()) {
-            (StatementStatus::Done(StatementOutput::Ended(true)), _) => {
+            (StatementStatus::Done(StatementOutput::Ended { committed: true }), _) => {
                 self.committed.push(self.scripts[session].clone());
             }
-            (StatementStatus::Done(answer), Some((_, last))) => *last = Some(answer.clone()),
+            (StatementStatus::Done(output), Some((_, last))) => *last = Some(output.clone()),
             (
                 StatementStatus::Failed(
                     TxnError::SerializationFailure
@@ -202,7 +204,7 @@ impl Trial<'_> {
             let theirs =
                 if completed { normalize_response(&output) } else { String::from("blocked") };
             self.outcome = self
-                .compare(session, &format_step(ours), &theirs, level)
+                .compare(session, &format_status(ours), &theirs, level)
                 .unwrap_or(TrialOutcome::Same);
         }
     }
@@ -220,7 +222,11 @@ impl Trial<'_> {
             self.outcome = TrialOutcome::Race;
         }
         for (id, step) in unblocked {
-            let other = self.txn_ids.iter().position(|known| *known == id).expect("the transaction belongs to this trial");
+            let other = self
+                .txn_ids
+                .iter()
+                .position(|known| *known == id)
+                .expect("the transaction belongs to this trial");
             self.record_result(other, &step, level);
         }
     }
@@ -260,10 +266,11 @@ fn run_trial(clients: &mut [Client], control: &mut Client, seed: u64) -> (TrialO
         aborted: false,
     };
     loop {
-        let free: Vec<usize> = (0..count)
+        let runnable: Vec<usize> = (0..count)
             .filter(|session| remaining[*session] > 0 && !trial.waiting[*session])
             .collect();
-        let Some(session) = free.get(rng.below(free.len().max(1) as u64) as usize).copied() else {
+        let Some(session) = runnable.get(rng.below(runnable.len().max(1) as u64) as usize).copied()
+        else {
             break;
         };
         remaining[session] -= 1;
@@ -274,7 +281,7 @@ fn run_trial(clients: &mut [Client], control: &mut Client, seed: u64) -> (TrialO
                 trial.step(
                     session,
                     "rollback;",
-                    &StatementStatus::Done(StatementOutput::Ended(false)),
+                    &StatementStatus::Done(StatementOutput::Ended { committed: false }),
                     level,
                 );
             }
@@ -284,14 +291,14 @@ fn run_trial(clients: &mut [Client], control: &mut Client, seed: u64) -> (TrialO
             }
             _ if rng.bernoulli(250_000) => {
                 let label = rng.below(2) as u32;
-                let (savepoint, word) = match rng.below(5) {
+                let (savepoint, keyword) = match rng.below(5) {
                     0 | 1 => (SavepointOp::Set(label), "savepoint"),
                     2 | 3 => (SavepointOp::RollbackTo(label), "rollback to"),
                     _ => (SavepointOp::Release(label), "release"),
                 };
                 trial.scripts[session].push((SessionOp::Savepoint(savepoint), None));
                 let ours = trial.engine.savepoint(id, savepoint);
-                trial.step(session, &format!("{word} s{label};"), &ours, level);
+                trial.step(session, &format!("{keyword} s{label};"), &ours, level);
             }
             _ => {
                 let statement = random_statement(&mut rng);
@@ -316,7 +323,7 @@ fn run_trial(clients: &mut [Client], control: &mut Client, seed: u64) -> (TrialO
     if outcome == TrialOutcome::Same {
         assert!(waiting.iter().all(|it| !it), "{}", output.join("\n"));
         let rows = normalize_response(&control.query(&sql(Statement::Read(Filter::All))));
-        let ours = format_step(&StatementStatus::Done(StatementOutput::Rows(ours.into())));
+        let ours = format_status(&StatementStatus::Done(StatementOutput::Rows(ours.into())));
         assert_eq!(ours, rows, "{}", output.join("\n"));
     } else {
         // Sessions may still be blocked, so cancel before rolling back.

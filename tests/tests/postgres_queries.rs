@@ -39,7 +39,11 @@ fn query_cluster(cluster: &mut Cluster, sql: &str) -> Vec<String> {
 
 fn query_postgres(client: &mut Client, sql: &str) -> Vec<String> {
     let rows = client.query(&format!("{sql};"));
-    if rows.iter().any(|it| it.contains("duplicate key")) { vec!["unique-violation".into()] } else { rows }
+    if rows.iter().any(|it| it.contains("duplicate key")) {
+        vec!["unique-violation".into()]
+    } else {
+        rows
+    }
 }
 
 /// Randomizes the planner options and shard keys, favouring colocation. Returns the SQL it ran.
@@ -89,12 +93,12 @@ fn random_statements_match_postgres() {
                 );
             }
         }
-        for at in 0..150 {
-            let GeneratedQuery { sql, is_ordered } = match at % 6 {
+        for index in 0..150 {
+            let GeneratedQuery { sql, is_ordered } = match index % 6 {
                 5 => GeneratedQuery { sql: generator.next_dml(), is_ordered: false },
                 _ => generator.next_query(),
             };
-            for (cluster, settings) in clusters.iter_mut().filter(|_| at % 30 == 0) {
+            for (cluster, settings) in clusters.iter_mut().filter(|_| index % 30 == 0) {
                 *settings = reshard(cluster, &mut generator);
             }
             let expected = normalize(&query_postgres(&mut client, &sql), is_ordered);

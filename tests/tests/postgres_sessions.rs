@@ -9,8 +9,8 @@ use shardlab::sql::{Cluster, DefaultSharding, Dialect, Progress, Reply, Settings
 use shardlab_testkit::report_skipped;
 use shardlab_testkit::scale;
 use shardlab_testkit_sql::concurrent::{
-    ALL, ALL_CHILDREN, CHILDREN, RULES, TABLE, foreign_key_statement, statement,
-    with_global_indexes,
+    CREATE_CHILD_TABLE, CREATE_TEST_TABLE, REFERENTIAL_ACTIONS, SELECT_CHILD_ROWS,
+    SELECT_TEST_ROWS, foreign_key_statement, statement, with_global_indexes,
 };
 
 /// Formats our reply the way the harness normalizes psql output.
@@ -96,8 +96,12 @@ fn run_trial(
     let mut rng = Rng::derive(seed, 15);
     let levels = ["read committed", "repeatable read", "serializable"];
     let level = levels[(seed % 3) as usize];
-    let children = CHILDREN.replace("RULES", RULES[rng.below(4) as usize]);
-    let tables = if with_foreign_keys { format!("{TABLE} {children}") } else { TABLE.to_owned() };
+    let children = CREATE_CHILD_TABLE.replace("RULES", REFERENTIAL_ACTIONS[rng.below(4) as usize]);
+    let tables = if with_foreign_keys {
+        format!("{CREATE_TEST_TABLE} {children}")
+    } else {
+        CREATE_TEST_TABLE.to_owned()
+    };
     control.query(&format!("drop table if exists child; drop table if exists test; {tables}"));
     let (shards, sharding) =
         (rng.between(1, 5) as usize, DefaultSharding::ALL[rng.below(6) as usize]);
@@ -113,10 +117,11 @@ fn run_trial(
     let mut in_txn = vec![false; count];
     let mut outcome = None;
     while outcome.is_none() {
-        let free = (0..count)
+        let runnable = (0..count)
             .filter(|index| remaining[*index] > 0 && !trial.cluster.is_blocked(*index as u32 + 1));
-        let free: Vec<usize> = free.collect();
-        let Some(index) = free.get(rng.below(free.len().max(1) as u64) as usize).copied() else {
+        let runnable: Vec<usize> = runnable.collect();
+        let Some(index) = runnable.get(rng.below(runnable.len().max(1) as u64) as usize).copied()
+        else {
             break;
         };
         remaining[index] -= 1;
@@ -129,8 +134,8 @@ fn run_trial(
                 format!("begin isolation level {level}")
             }
             _ if in_txn[index] && rng.bernoulli(200_000) => {
-                let word = ["savepoint", "savepoint", "rollback to", "rollback to", "release"];
-                format!("{} s{}", word[rng.below(5) as usize], rng.below(2))
+                let keywords = ["savepoint", "savepoint", "rollback to", "rollback to", "release"];
+                format!("{} s{}", keywords[rng.below(5) as usize], rng.below(2))
             }
             _ if with_foreign_keys => foreign_key_statement(&mut rng),
             _ => statement(&mut rng),
@@ -139,9 +144,13 @@ fn run_trial(
     }
     let mut output = trial.transcript;
     if outcome.is_none() {
-        for all in if with_foreign_keys { &[ALL, ALL_CHILDREN][..] } else { &[ALL] } {
-            let ours = format_reply(&trial.cluster.run(all).map(|mut it| it.remove(0)));
-            let theirs = normalize_response(&trial.control.query(&format!("{all};")));
+        for select_all in if with_foreign_keys {
+            &[SELECT_TEST_ROWS, SELECT_CHILD_ROWS][..]
+        } else {
+            &[SELECT_TEST_ROWS]
+        } {
+            let ours = format_reply(&trial.cluster.run(select_all).map(|mut it| it.remove(0)));
+            let theirs = normalize_response(&trial.control.query(&format!("{select_all};")));
             output.push(format!("final rows: {ours} | {theirs}"));
             if ours != theirs {
                 return (TrialOutcome::Mismatch, output.join("\n"));

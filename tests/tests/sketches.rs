@@ -23,15 +23,15 @@ fn hyperloglog(table: &mut String) {
     const TRIALS: u64 = 60;
     const KEYS: u64 = 100_000;
     for precision in [10, 12, 14] {
-        let mut squares = 0.0;
+        let mut squared_error_sum = 0.0;
         for trial in 0..TRIALS {
             let mut rng = Rng::derive(trial, u64::from(precision));
             let mut sketch = HyperLogLog::new(precision);
             (0..KEYS).for_each(|_| sketch.add(rng.next_u64()));
             let error = (sketch.count() as f64 - KEYS as f64) / KEYS as f64;
-            squares += error * error;
+            squared_error_sum += error * error;
         }
-        let error = (squares / TRIALS as f64).sqrt();
+        let error = (squared_error_sum / TRIALS as f64).sqrt();
         let theory = 1.04 / f64::from(1_u32 << precision).sqrt();
         // An estimate from 60 trials has a relative standard error of about 9%.
         assert!(error < theory * 1.3, "{error} is far from {theory}");
@@ -41,25 +41,28 @@ fn hyperloglog(table: &mut String) {
 }
 
 fn count_min(stream: &[u64], exact_counts: &BTreeMap<u64, u64>, table: &mut String) {
-    for (error, failure_ppm) in [(10_000, 50_000), (1_000, 10_000)] {
-        let mut sketch = CountMin::with_error_bound(error, failure_ppm);
+    for (error_ppm, failure_ppm) in [(10_000, 50_000), (1_000, 10_000)] {
+        let mut sketch = CountMin::with_error_bound(error_ppm, failure_ppm);
         stream.iter().for_each(|key| sketch.add(mix(*key), 1));
         let (width, depth) = sketch.size();
-        let (mut under, mut over) = (0_u64, 0_u64);
+        let (mut underestimates, mut overestimates) = (0_u64, 0_u64);
         for (key, count) in exact_counts {
             let estimate = u64::from(sketch.count(mix(*key)));
-            under += u64::from(estimate < *count);
-            over += u64::from(
-                estimate.saturating_sub(*count) > STREAM_LEN * u64::from(error) / 1_000_000,
+            underestimates += u64::from(estimate < *count);
+            overestimates += u64::from(
+                estimate.saturating_sub(*count) > STREAM_LEN * u64::from(error_ppm) / 1_000_000,
             );
         }
-        let share = over as f64 / exact_counts.len() as f64;
+        let share = overestimates as f64 / exact_counts.len() as f64;
         let delta = f64::from(failure_ppm) / 1e6;
-        assert!(under == 0 && share <= delta, "{under} too low, {share} too high");
+        assert!(
+            underestimates == 0 && share <= delta,
+            "{underestimates} too low, {share} too high"
+        );
         let _ = writeln!(
             table,
-            "count-min {width}x{depth}  under {under}  over by more than {:.3} N: {share:.4}  theory <= {delta}",
-            f64::from(error) / 1e6
+            "count-min {width}x{depth}  under {underestimates}  over by more than {:.3} N: {share:.4}  theory <= {delta}",
+            f64::from(error_ppm) / 1e6
         );
     }
 }

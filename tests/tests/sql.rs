@@ -12,22 +12,22 @@ use shardlab_testkit_sql::{random, reply};
 
 /// Shard counts and sharding schemes, none of which may affect query results.
 fn sharding_configs(dialect: Dialect) -> Vec<Settings> {
-    let with = |(shards, sharding)| Settings {
+    let to_settings = |(shards, sharding)| Settings {
         shards,
         default_sharding: sharding,
         dialect,
         ..Settings::default()
     };
-    let keyed = [1, 2, 3, 8].map(|shards| (shards, DefaultSharding::Key));
+    let keyed = [1, 2, 3, 8].map(|shards| (shards, DefaultSharding::HashPrimaryKey));
     let others = [
         DefaultSharding::Ring,
-        DefaultSharding::Last,
+        DefaultSharding::HashLastColumn,
         DefaultSharding::Range,
         DefaultSharding::List,
         DefaultSharding::Reference,
     ]
     .map(|it| (3, it));
-    keyed.into_iter().chain(others).map(with).collect()
+    keyed.into_iter().chain(others).map(to_settings).collect()
 }
 
 #[test]
@@ -68,9 +68,9 @@ fn random_queries_match_sqlite() {
             }
         }
         // Every forced plan, with indexes to look keys up in.
-        for (at, (strategy, _)) in JoinStrategy::ALL.iter().enumerate() {
-            let mut forced = clusters[2 + at % 2].clone();
-            let scope = if (seed + at as u64).is_multiple_of(2) { "global" } else { "local" };
+        for (index, (strategy, _)) in JoinStrategy::ALL.iter().enumerate() {
+            let mut forced = clusters[2 + index % 2].clone();
+            let scope = if (seed + index as u64).is_multiple_of(2) { "global" } else { "local" };
             for (name, table) in clusters[0].gateway().catalog().tables.iter() {
                 for column in table.columns.iter().map(|it| &it.name) {
                     reply(
@@ -94,13 +94,13 @@ fn random_queries_match_sqlite() {
                 rows
             };
             let expected = sqlite.query(&query.sql).map(sorted);
-            for (at, cluster) in clusters.iter_mut().enumerate() {
+            for (index, cluster) in clusters.iter_mut().enumerate() {
                 let replies = cluster.run(&query.sql);
                 let rows = replies.map(|it| sorted(sqlite::format_rows(&it[0].rows)));
                 let rows = rows.map_err(|error| error.render(&query.sql));
                 let settings = cluster.gateway().settings;
                 if rows != expected {
-                    eprintln!("seed {seed}, cluster {at}, {settings:?}: {}", query.sql);
+                    eprintln!("seed {seed}, cluster {index}, {settings:?}: {}", query.sql);
                     eprintln!("ours: {rows:?}\ntheirs: {expected:?}");
                     mismatches += 1;
                     break;

@@ -2,7 +2,7 @@
 
 use harness::paths;
 use shardlab::sql::Dialect;
-use shardlab_cli::sql::tpch::{self, Key};
+use shardlab_cli::sql::tpch::{self, ShardKey};
 use shardlab_cli::sql::{import::import, to_csv};
 use shardlab_testkit::report_skipped;
 use shardlab_testkit_sql::{cluster, reply, rows};
@@ -10,7 +10,8 @@ use shardlab_testkit_sql::{cluster, reply, rows};
 const ANSWERS: &str = "tests/golden/tpch.json";
 
 fn recorded_results() -> Vec<Vec<String>> {
-    let text = paths::read(&paths::root().join(ANSWERS)).expect("failed to read the recorded results");
+    let text =
+        paths::read(&paths::root().join(ANSWERS)).expect("failed to read the recorded results");
     serde_json::from_str(&text).expect("the recorded results are invalid JSON")
 }
 
@@ -45,9 +46,13 @@ fn round_doubles(answers: &[Vec<String>]) -> Vec<Vec<String>> {
 fn tpch_matches_recorded_results() {
     let (answers, tables) = (recorded_results(), tpch::generate(0.01).expect("rows"));
     assert_eq!((tpch::queries().count(), answers.len()), (22, 22));
-    for (shards, key) in
-        [(1, Key::Order), (2, Key::Part), (3, Key::Customer), (8, Key::Order), (64, Key::Order)]
-    {
+    for (shards, key) in [
+        (1, ShardKey::Order),
+        (2, ShardKey::Part),
+        (3, ShardKey::Customer),
+        (8, ShardKey::Order),
+        (64, ShardKey::Order),
+    ] {
         let mut cluster = cluster(shards, "");
         tpch::load(&mut cluster, &tables, key).expect("the tables load");
         for (query, answer) in tpch::queries().zip(&answers) {

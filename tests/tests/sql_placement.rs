@@ -10,15 +10,13 @@ use shardlab_testkit_sql::{cluster, reply};
 
 /// The shard that stores each key. Also asserts that a single-shard lookup finds the row.
 fn shards_of(
-    product: &str,
+    vendor: &str,
     sql_type: &str,
     shards: usize,
     keys: &[impl std::fmt::Display],
 ) -> Vec<usize> {
-    let empty = cluster(
-        shards,
-        &format!("create table t (k {sql_type}) shard by hash (k) using {product}"),
-    );
+    let empty =
+        cluster(shards, &format!("create table t (k {sql_type}) shard by hash (k) using {vendor}"));
     let shard = |key| {
         let mut cluster = empty.clone();
         let found = reply(
@@ -28,7 +26,7 @@ fn shards_of(
         assert_eq!((found.rows.len(), found.traffic.messages), (1, 2), "{key}");
         cluster
             .gateway()
-            .sizes("t")
+            .row_counts("t")
             .and_then(|it| it.iter().position(|rows| *rows == 1))
             .expect("one shard holds the row")
     };
@@ -49,8 +47,8 @@ fn published_keys_land_on_their_shards() {
         shards_of("vitess_reverse_bits", "int", 256, &[1, 2, 3, 4]),
         [0x80, 0x40, 0xc0, 0x20]
     );
-    let ends = [0x23_i64, 0x24, 0x48, 0x49, 0xda, 0xdb].map(|it| it << 56);
-    assert_eq!(shards_of("vitess_numeric", "bigint", 7, &ends), [0, 1, 1, 2, 5, 6]);
+    let boundary_keys = [0x23_i64, 0x24, 0x48, 0x49, 0xda, 0xdb].map(|it| it << 56);
+    assert_eq!(shards_of("vitess_numeric", "bigint", 7, &boundary_keys), [0, 1, 1, 2, 5, 6]);
     let rule = ShardingRule::Vendor(VendorHash::VitessHash, Type::BigInt);
     assert_eq!(rule.shard(&[Value::Real(1.0)], 65_536), 0x166b);
 }
@@ -73,12 +71,12 @@ fn hashing_matches_postgres() {
         ("timestamp", "timestamp_hash(k)"),
     ];
     for (sql_type, hash) in sql_types {
-        let key = |at: usize| match sql_type {
-            "int" => (rng.next_u64() as i32 >> (at % 32)).to_string(),
-            "bigint" => (rng.next_u64() as i64 >> (at % 64)).to_string(),
+        let key = |index: usize| match sql_type {
+            "int" => (rng.next_u64() as i32 >> (index % 32)).to_string(),
+            "bigint" => (rng.next_u64() as i64 >> (index % 64)).to_string(),
             "uuid" => format!("{:016X}{:016x}", rng.next_u64(), rng.next_u64()),
-            "date" | "timestamp" => format!("{}-03-14 01:02:{:02}", 1950 + at, rng.below(60)),
-            _ => (0..at / 2).map(|_| ['a', 'Z', '7', ' ', 'é'][rng.below(5) as usize]).collect(),
+            "date" | "timestamp" => format!("{}-03-14 01:02:{:02}", 1950 + index, rng.below(60)),
+            _ => (0..index / 2).map(|_| ['a', 'Z', '7', ' ', 'é'][rng.below(5) as usize]).collect(),
         };
         let keys: Vec<String> = (0..100).map(key).collect();
         let from = format!(
@@ -100,11 +98,11 @@ fn hashing_matches_postgres() {
             );
             // The hash function for `bytea` is not callable from SQL.
             if !hash.is_empty() {
-                let slice =
+                let hash_range =
                     format!("s + 1 = width_bucket({hash}, -2147483648, 2147483648, {shards})");
                 assert_eq!(
                     shards_of("citus", sql_type, shards, &keys),
-                    postgres_shards(&slice),
+                    postgres_shards(&hash_range),
                     "{sql_type}"
                 );
             }

@@ -89,12 +89,15 @@ fn scripts_match_postgres() {
                 client.send(&format!("{sql};"));
             }
             if expected == "waits" {
-                let waits = format!(
+                let wait_event_query = format!(
                     "select wait_event from pg_stat_activity where pid = {};",
                     client.pid()
                 );
                 let is_blocked = |_| {
-                    matches!(&*clients[0].query(&waits).concat(), "SafeSnapshot" | "transactionid")
+                    matches!(
+                        &*clients[0].query(&wait_event_query).concat(),
+                        "SafeSnapshot" | "transactionid"
+                    )
                 };
                 assert!((0..20_000).any(is_blocked), "{sql} in {script}");
                 continue;
@@ -118,10 +121,10 @@ fn scripts_match_postgres() {
 /// serial order.
 #[test]
 fn prepared_transactions_always_commit_without_cycles() {
-    let (table, mut cycles) = (cluster(3, TABLE), 0);
+    let (template, mut cycles) = (cluster(3, TABLE), 0);
     let runs = scale::count(300, 1_500);
     for seed in 0..runs {
-        let (mut rng, mut cluster) = (Rng::derive(seed, 3), table.clone());
+        let (mut rng, mut cluster) = (Rng::derive(seed, 3), template.clone());
         let scripts = [1, 2, 3].map(|id| {
             let end = if rng.below(4) == 0 {
                 "commit".into()
@@ -133,13 +136,13 @@ fn prepared_transactions_always_commit_without_cycles() {
         let mut remaining = scripts.each_ref().map(|it| it.rsplit(';').collect::<Vec<_>>());
         let mut zeros = 0;
         while remaining.iter().any(|it| !it.is_empty()) {
-            let at = rng.below(3) as usize;
-            let Some(sql) = remaining[at].pop() else { continue };
-            let result = execute(&mut cluster, at + 1, sql);
+            let index = rng.below(3) as usize;
+            let Some(sql) = remaining[index].pop() else { continue };
+            let result = execute(&mut cluster, index + 1, sql);
             zeros += u32::from(result == "0");
             if result == "!" {
                 assert!(!sql.starts_with("commit prepared"), "seed {seed}");
-                remaining[at] = vec!["rollback"];
+                remaining[index] = vec!["rollback"];
             }
         }
         let committed = rows(&mut cluster, "select sum(n) from t");

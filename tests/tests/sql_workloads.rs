@@ -56,8 +56,8 @@ fn run_all(mut client: Option<Client>) {
 
 #[test]
 fn tpcc_cross_shard_rates_are_as_specified() {
-    for (kind, cost) in
-        run(&workload_config(WorkloadKind::Tpcc, 3, 800), &mut |_, _| {}).expect("the workload runs")
+    for (kind, cost) in run(&workload_config(WorkloadKind::Tpcc, 3, 800), &mut |_, _| {})
+        .expect("the workload runs")
     {
         let expected = match kind {
             "new-order" => 6..14,

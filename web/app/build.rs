@@ -15,7 +15,7 @@ fn main() -> std::io::Result<()> {
     for lab in std::fs::read_dir(folder)?.flatten().filter(|lab| lab.path().is_dir()) {
         files.extend(std::fs::read_dir(lab.path())?.flatten().map(|file| file.path()));
     }
-    files.retain(|file| file.extension().is_some_and(|kind| kind == "lab"));
+    files.retain(|file| file.extension().is_some_and(|extension| extension == "lab"));
     files.sort_by(|a, b| a.file_name().cmp(&b.file_name()));
     // Links identify a scenario by its file name alone.
     for pair in files.windows(2) {
@@ -46,6 +46,6 @@ fn main() -> std::io::Result<()> {
 
 /// The rest of the first line that starts with `keyword`.
 fn field<'t>(text: &'t str, keyword: &str) -> &'t str {
-    let mut rests = text.lines().filter_map(|line| line.strip_prefix(keyword));
-    rests.find(|rest| rest.starts_with([' ', '\t'])).map(str::trim).unwrap_or_default()
+    let mut remainders = text.lines().filter_map(|line| line.strip_prefix(keyword));
+    remainders.find(|rest| rest.starts_with([' ', '\t'])).map(str::trim).unwrap_or_default()
 }

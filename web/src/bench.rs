@@ -30,31 +30,32 @@ pub(crate) fn time_sql(rounds: u32) -> Vec<f64> {
     const QUERY_COUNT: usize = 4;
     let clock = web_sys::window().and_then(|window| window.performance());
     let now = || clock.as_ref().map_or(0.0, web_sys::Performance::now);
-    let (mut orders, mut least) =
+    let (mut orders, mut best_ms) =
         (shardlab::sql::benchmark::OrdersBenchmark::new(1), vec![f64::MAX; QUERY_COUNT]);
-    for at in 0..QUERY_COUNT * rounds as usize {
-        let began = now();
-        if orders.run_query(at % QUERY_COUNT) {
-            least[at % QUERY_COUNT] = least[at % QUERY_COUNT].min(now() - began);
+    for iteration in 0..QUERY_COUNT * rounds as usize {
+        let started_ms = now();
+        if orders.run_query(iteration % QUERY_COUNT) {
+            best_ms[iteration % QUERY_COUNT] =
+                best_ms[iteration % QUERY_COUNT].min(now() - started_ms);
         }
     }
-    least
+    best_ms
 }
 
-/// Runs a scenario for at least `events` events, then seeks to each of `moments`, given as fractions
+/// Runs a scenario for at least `events` events, then seeks to each of `fractions`, given as fractions
 /// of the run. Returns the event count, the wasm memory size in bytes, and each seek time in milliseconds.
 #[wasm_bindgen]
 #[must_use]
-pub fn bench_seek(text: &str, events: u32, moments: &[f64]) -> Vec<f64> {
+pub fn bench_seek(text: &str, events: u32, fractions: &[f64]) -> Vec<f64> {
     let mut session = benchmark::run_events(engines(), text, events);
     let mut result = vec![f64::from(session.event_count()), 0.0];
     let clock = web_sys::window().and_then(|window| window.performance());
     let now = || clock.as_ref().map_or(0.0, web_sys::Performance::now);
-    let front = session.frontier_time().0 as f64;
-    for share in moments {
-        let began = now();
-        session.seek(Time((front * share) as u64));
-        result.push(now() - began);
+    let frontier_micros = session.frontier_time().0 as f64;
+    for fraction in fractions {
+        let started_ms = now();
+        session.seek(Time((frontier_micros * fraction) as u64));
+        result.push(now() - started_ms);
     }
     result[1] = shardlab_ui::shell::memory_bytes().into();
     result
@@ -62,6 +63,6 @@ pub fn bench_seek(text: &str, events: u32, moments: &[f64]) -> Vec<f64> {
 
 /// Panics, so that tests can check the crash screen.
 #[wasm_bindgen]
-pub fn trigger_panic(words: &str) {
-    panic!("{words}");
+pub fn trigger_panic(message: &str) {
+    panic!("{message}");
 }

@@ -7,6 +7,6 @@ use web_sys::HtmlElement;
 /// Runs a scenario and mounts its stage in `parent`. See [`Capture::mount`].
 #[wasm_bindgen(js_name = mountPreview)]
 #[must_use]
-pub fn mount_preview(parent: HtmlElement, scenario: &str, card: bool) -> Capture {
-    Capture::mount(crate::labs::loaded().labs, parent, scenario, card)
+pub fn mount_preview(parent: HtmlElement, scenario: &str, is_card: bool) -> Capture {
+    Capture::mount(crate::labs::loaded().labs, parent, scenario, is_card)
 }

@@ -74,11 +74,12 @@ impl Engine {
             }
             Self::WebKit => "webkit2gtk-driver xvfb",
         };
-        let advice = || format!("{} is not installed (Debian packages: {packages})", self.name());
+        let install_hint =
+            || format!("{} is not installed (Debian packages: {packages})", self.name());
         if self.find().is_none() {
-            apt_install(packages).with_context(advice)?;
+            apt_install(packages).with_context(install_hint)?;
         }
-        self.find().with_context(advice)
+        self.find().with_context(install_hint)
     }
 }
 

@@ -89,7 +89,7 @@ mod tests {
     }
 
     #[test]
-    fn the_published_page_is_the_tested_one() -> Result<()> {
+    fn pages_workflow_tests_the_build_before_publishing() -> Result<()> {
         let workflow = read(&root().join(".github/workflows/pages.yml"))?;
         let steps = ["xtask build", "e2e --dist dist", "path: dist", "needs: build"];
         let positions = steps.map(|step| workflow.find(step).expect(step));

@@ -3,34 +3,37 @@
 use serde_json::{Value, json};
 use shardlab::base::hash::{
     TailMode, cassandra_token, crc16, fnv1a_32, fnv1a_64, md5, merkle, murmur3 as murmur,
-    random_token, sip13, sip24, xxh3, xxh3_128, xxh64,
+    random_partitioner_token, sip13, sip24, xxh3, xxh3_128, xxh64,
 };
 
 use crate::ComputedFields;
-use crate::vector::{TestVector, VectorError, bytes, hex};
+use crate::vector::{TestVector, VectorError, decode_hex, encode_hex};
 
-fn pair(field: &str, value: impl Into<Value>) -> (String, Value) {
+fn computed_field(field: &str, value: impl Into<Value>) -> (String, Value) {
     (field.to_owned(), value.into())
 }
 
 /// Per-file checks: the SMHasher verification code and the CRC16 check value.
-pub(crate) fn header(_: &Value) -> Result<ComputedFields, VectorError> {
-    let mut all = Vec::new();
+pub(crate) fn header_checksums(_: &Value) -> Result<ComputedFields, VectorError> {
+    let mut digests = Vec::new();
     for len in 0..256_u64 {
         let key: Vec<u8> = (0..len).map(|byte| byte as u8).collect();
         let (h1, h2) = murmur(&key, 256 - len, TailMode::Unsigned);
-        all.extend_from_slice(&h1.to_le_bytes());
-        all.extend_from_slice(&h2.to_le_bytes());
+        digests.extend_from_slice(&h1.to_le_bytes());
+        digests.extend_from_slice(&h2.to_le_bytes());
     }
-    let code = murmur(&all, 0, TailMode::Unsigned).0 as u32;
+    let code = murmur(&digests, 0, TailMode::Unsigned).0 as u32;
     let check = format!("CRC16/XMODEM('123456789') = 0x{:04X}", crc16(b"123456789"));
-    Ok(vec![pair("smhasher_verification", format!("{code:08X}")), pair("crc16_check", check)])
+    Ok(vec![
+        computed_field("smhasher_verification", format!("{code:08X}")),
+        computed_field("crc16_check", check),
+    ])
 }
 
 pub(crate) fn murmur3(vector: &TestVector<'_>) -> Result<ComputedFields, VectorError> {
     let seed = if vector.0.get("seed").is_some() { vector.number("seed")? } else { 0 };
     let (h1, h2) = murmur(&vector.input()?, seed, TailMode::Unsigned);
-    Ok(vec![pair("h1", format!("{h1:016x}")), pair("h2", format!("{h2:016x}"))])
+    Ok(vec![computed_field("h1", format!("{h1:016x}")), computed_field("h2", format!("{h2:016x}"))])
 }
 
 /// A Cassandra token, from the Murmur3 partitioner unless the file indicates the random (MD5) one.
@@ -42,15 +45,15 @@ pub(crate) fn token(
     let rule = header["rule"].as_str().unwrap_or_default().to_ascii_lowercase();
     let is_murmur = vector.0.get("raw_h1_signed").is_some() || rule.contains("murmur");
     if !is_murmur && (rule.contains("md5") || vector.0.get("key").is_some()) {
-        return Ok(vec![pair("token", random_token(&key).to_string())]);
+        return Ok(vec![computed_field("token", random_partitioner_token(&key).to_string())]);
     }
     let raw = murmur(&key, 0, TailMode::Signed).0 as i64;
     let standard = murmur(&key, 0, TailMode::Unsigned).0 as i64;
     Ok(vec![
-        pair("token", cassandra_token(&key).to_string()),
-        pair("raw_h1_signed", raw.to_string()),
-        pair("standard_murmur3_h1", standard.to_string()),
-        pair("differs_from_standard", raw != standard),
+        computed_field("token", cassandra_token(&key).to_string()),
+        computed_field("raw_h1_signed", raw.to_string()),
+        computed_field("standard_murmur3_h1", standard.to_string()),
+        computed_field("differs_from_standard", raw != standard),
     ])
 }
 
@@ -58,10 +61,10 @@ pub(crate) fn md5_ring(vector: &TestVector<'_>) -> Result<ComputedFields, Vector
     let digest = md5(&vector.input()?);
     let [a, b, c, d] = [digest[0], digest[1], digest[2], digest[3]];
     Ok(vec![
-        pair("md5", hex(&digest)),
-        pair("mod_2_32", u128::from_be_bytes(digest) as u32),
-        pair("first4_be", u32::from_be_bytes([a, b, c, d])),
-        pair("first4_le_ketama", u32::from_le_bytes([a, b, c, d])),
+        computed_field("md5", encode_hex(&digest)),
+        computed_field("mod_2_32", u128::from_be_bytes(digest) as u32),
+        computed_field("first4_be", u32::from_be_bytes([a, b, c, d])),
+        computed_field("first4_le_ketama", u32::from_le_bytes([a, b, c, d])),
     ])
 }
 
@@ -74,14 +77,14 @@ pub(crate) fn xxhash(vector: &TestVector<'_>) -> Result<ComputedFields, VectorEr
         "xxh3_128" | "xxh128" => format!("{:032x}", xxh3_128(&input, seed)),
         other => return Err(VectorError::UnknownHash(other.into())),
     };
-    Ok(vec![pair("hash", hash)])
+    Ok(vec![computed_field("hash", hash)])
 }
 
 pub(crate) fn fnv(vector: &TestVector<'_>) -> Result<ComputedFields, VectorError> {
     let input = vector.input()?;
     Ok(vec![
-        pair("fnv1a32", format!("{:08x}", fnv1a_32(&input))),
-        pair("fnv1a64", format!("{:016x}", fnv1a_64(&input))),
+        computed_field("fnv1a32", format!("{:08x}", fnv1a_32(&input))),
+        computed_field("fnv1a64", format!("{:016x}", fnv1a_64(&input))),
     ])
 }
 
@@ -90,18 +93,18 @@ pub(crate) fn siphash(vector: &TestVector<'_>) -> Result<ComputedFields, VectorE
     let Ok(key) = <[u8; 16]>::try_from(key) else {
         return Err(VectorError::field("key_hex", "16 bytes"));
     };
-    let both = u128::from_le_bytes(key);
-    let key = (both as u64, (both >> 64) as u64);
+    let key_bits = u128::from_le_bytes(key);
+    let key = (key_bits as u64, (key_bits >> 64) as u64);
     let input = vector.bytes("input_hex")?;
     Ok(vec![
-        pair("sip24", format!("{:016x}", sip24(key, &input))),
-        pair("sip13", format!("{:016x}", sip13(key, &input))),
+        computed_field("sip24", format!("{:016x}", sip24(key, &input))),
+        computed_field("sip13", format!("{:016x}", sip13(key, &input))),
     ])
 }
 
 pub(crate) fn merkle(vector: &TestVector<'_>) -> Result<ComputedFields, VectorError> {
     let leaves: Option<Vec<Vec<u8>>> =
-        vector.list("leaves_hex")?.iter().map(|leaf| bytes(leaf.as_str()?)).collect();
+        vector.list("leaves_hex")?.iter().map(|leaf| decode_hex(leaf.as_str()?)).collect();
     let leaves = leaves.ok_or_else(|| VectorError::field("leaves_hex", "hexadecimal digits"))?;
-    Ok(vec![("root".to_owned(), json!(hex(&merkle::root(&leaves))))])
+    Ok(vec![("root".to_owned(), json!(encode_hex(&merkle::root(&leaves))))])
 }

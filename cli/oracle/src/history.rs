@@ -6,8 +6,8 @@ use shardlab::check::{Budget, History, Input, LinearizabilityChecker, Verdict};
 use std::rc::Rc;
 
 /// Names of the supported history formats.
-pub fn kinds() -> impl Iterator<Item = &'static str> {
-    Format::ALL.into_iter().map(|(word, _)| word)
+pub fn history_formats() -> impl Iterator<Item = &'static str> {
+    Format::ALL.into_iter().map(|(name, _)| name)
 }
 
 const STEPS_PER_SLICE: u64 = 1_000_000;
@@ -19,13 +19,13 @@ const STEPS_PER_SLICE: u64 = 1_000_000;
 /// `culprit` (the operation that cannot be linearized), `before` (the length of the linearized
 /// prefix) and `smallest` (a minimal counterexample).
 pub(crate) fn check_history(
-    kind: &str,
+    format_name: &str,
     bytes: &[u8],
     budget: u64,
     clock: &dyn Fn() -> u64,
 ) -> Value {
-    let Some((_, format)) = Format::ALL.into_iter().find(|(word, _)| *word == kind) else {
-        return json!({ "problem": format!("unknown history format `{kind}`") });
+    let Some((_, format)) = Format::ALL.into_iter().find(|(name, _)| *name == format_name) else {
+        return json!({ "problem": format!("unknown history format `{format_name}`") });
     };
     let history = match format.read(bytes) {
         Ok(history) => Rc::new(history),
@@ -52,43 +52,45 @@ pub(crate) fn check_history(
     let elapsed = clock() - start;
     // Keep going after the verdict to minimize the counterexample.
     while !checker.advance(STEPS_PER_SLICE) {}
-    let (work, states) = checker.spent();
-    let mut answer = json!({
-        "kind": kind,
+    let (work, states) = checker.search_cost();
+    let mut report = json!({
+        "kind": format_name,
         "verdict": verdict.to_string(),
         "operations": history.operations.len(),
-        "keys": checker.partitions().iter().map(|part| part.keys.len()).sum::<usize>(),
+        "keys": checker.partitions().iter().map(|partition| partition.keys.len()).sum::<usize>(),
         "microseconds": elapsed,
         "work": work,
         "places": states,
     });
     if verdict == Verdict::Unknown {
-        answer["undecided"] =
+        report["undecided"] =
             json!(checker.partitions().iter().filter(|it| it.order.is_empty()).count());
     }
     if let Some(violation) = checker.violation() {
         let multi_key = violation.keys.len() > 1;
-        answer["key"] = json!(history.format_keys(&violation.keys));
-        answer["culprit"] = operation_json(&history, violation.culprit, multi_key);
-        answer["before"] = json!(violation.order.len());
-        let smallest =
-            violation.counterexample.iter().map(|at| operation_json(&history, *at, multi_key));
-        answer["smallest"] = smallest.collect();
+        report["key"] = json!(history.format_keys(&violation.keys));
+        report["culprit"] = operation_json(&history, violation.culprit, multi_key);
+        report["before"] = json!(violation.order.len());
+        let counterexample = violation
+            .counterexample
+            .iter()
+            .map(|index| operation_json(&history, *index, multi_key));
+        report["smallest"] = counterexample.collect();
     }
-    answer
+    report
 }
 
 fn operation_json(history: &History, operation: u32, multi_key: bool) -> Value {
-    let it = &history.operations[operation as usize];
+    let record = &history.operations[operation as usize];
     let description = if multi_key {
         history.format_operation_with_keys(operation)
     } else {
         history.format_operation(operation)
     };
     json!({
-        "line": it.return_ref,
-        "called": it.call_ref,
-        "returned": it.return_ref,
+        "line": record.return_ref,
+        "called": record.call_ref,
+        "returned": record.return_ref,
         "client": history.client_name(operation),
         // The operation in readable form, such as `put 1`.
         "told": description,

@@ -3,10 +3,12 @@
 use serde_json::{Value, json};
 use shardlab::base::Rng;
 use shardlab::ids::layout::pack;
-use shardlab::ids::{IdComponents, IdGenerator, IdScheme, civil, decode, snowflake, ulid, uuid};
+use shardlab::ids::{
+    IdComponents, IdGenerator, IdScheme, decode, snowflake, timestamp, ulid, uuid,
+};
 
 use crate::ComputedFields;
-use crate::vector::{TestVector, VectorError, bytes, hex, number};
+use crate::vector::{TestVector, VectorError, decode_hex, encode_hex, parse_number};
 
 pub(crate) fn evaluate(vector: &TestVector<'_>) -> Result<ComputedFields, VectorError> {
     let kind = vector.text("kind")?.to_ascii_lowercase();
@@ -35,7 +37,7 @@ pub(crate) fn evaluate(vector: &TestVector<'_>) -> Result<ComputedFields, Vector
         "composite" | "pinterest" => IdScheme::Composite,
         name => return Err(VectorError::UnknownIdKind(name.into())),
     };
-    match id(vector, kind)? {
+    match parse_id(vector, kind)? {
         Some(id) => decoded_fields(vector, kind, id),
         None => Err(VectorError::MissingId),
     }
@@ -46,14 +48,16 @@ fn expects_rejection(vector: &TestVector<'_>, kind: &str) -> bool {
         let value = vector.0[field].as_str().unwrap_or_default().to_ascii_lowercase();
         words.iter().any(|word| value.contains(word))
     };
-    let wrong = ["invalid", "reject", "error", "overflow", "refuse"];
-    let empty = |field: &str| vector.0.get(field).is_some_and(Value::is_null);
+    let rejection_markers = ["invalid", "reject", "error", "overflow", "refuse"];
+    let is_null = |field: &str| vector.0.get(field).is_some_and(Value::is_null);
     vector.0["valid"] == json!(false)
-        || empty("bytes_hex")
-        || empty("unix_ts_ms")
+        || is_null("bytes_hex")
+        || is_null("unix_ts_ms")
         || vector.0.get("prev").is_none()
-            && (["expect", "expected", "result", "error"].iter().any(|it| mentions(it, &wrong))
-                || wrong.iter().any(|word| kind.contains(word))
+            && (["expect", "expected", "result", "error"]
+                .iter()
+                .any(|it| mentions(it, &rejection_markers))
+                || rejection_markers.iter().any(|word| kind.contains(word))
                 || vector.0.get("error").is_some())
 }
 
@@ -74,11 +78,11 @@ fn check_successor(vector: &TestVector<'_>, kind: &str) -> Result<ComputedFields
     if !kind.starts_with("ulid") {
         return Err(VectorError::UnknownIdKind(kind.into()));
     }
-    let last =
+    let previous =
         ulid::parse(vector.text("prev")?).map_err(|_| VectorError::field("prev", "a ULID"))?;
-    let time = IdScheme::Ulid.parts(last).time;
+    let time = IdScheme::Ulid.components(previous).time;
     let next =
-        IdGenerator::resume_after(IdScheme::Ulid, last).generate(time, &mut Rng::derive(1, 1));
+        IdGenerator::resume_after(IdScheme::Ulid, previous).generate(time, &mut Rng::derive(1, 1));
     let expected = &vector.0["next"];
     let actual = match next {
         Ok(id) => json!(ulid::encode(id)),
@@ -93,7 +97,7 @@ fn check_successor(vector: &TestVector<'_>, kind: &str) -> Result<ComputedFields
     Ok(fields)
 }
 
-fn id(vector: &TestVector<'_>, kind: IdScheme) -> Result<Option<u128>, VectorError> {
+fn parse_id(vector: &TestVector<'_>, kind: IdScheme) -> Result<Option<u128>, VectorError> {
     let has = |field: &str| vector.0.get(field).is_some();
     Ok(match kind {
         IdScheme::Uuid4 | IdScheme::Uuid7 if has("uuid") => uuid::parse(vector.text("uuid")?),
@@ -108,16 +112,19 @@ fn decoded_fields(
     kind: IdScheme,
     id: u128,
 ) -> Result<ComputedFields, VectorError> {
-    let parts = kind.parts(id);
-    let number_or = |field: &str, other: u64| number(&vector.0[field]).unwrap_or(other);
+    let parts = kind.components(id);
+    let number_or = |field: &str, default: u64| parse_number(&vector.0[field]).unwrap_or(default);
     // A custom epoch shifts the timestamp but does not change the bits.
     let epoch = number_or("epoch_ms", kind.epoch().unwrap_or(0));
     let timestamp_ms = epoch + parts.time;
     // Re-encoding must yield the same ID. Prefer the vector's fields to the decoded ones.
-    let given = IdComponents {
-        time: match (number(&vector.0["unix_ts_ms"]), number(&vector.0["ms_since_epoch"])) {
-            (_, Some(since)) => since,
-            (Some(at), None) => at.checked_sub(epoch).ok_or(VectorError::BeforeEpoch)?,
+    let components = IdComponents {
+        time: match (
+            parse_number(&vector.0["unix_ts_ms"]),
+            parse_number(&vector.0["ms_since_epoch"]),
+        ) {
+            (_, Some(since_epoch_ms)) => since_epoch_ms,
+            (Some(unix_ms), None) => unix_ms.checked_sub(epoch).ok_or(VectorError::BeforeEpoch)?,
             (None, None) => parts.time,
         },
         random: match (kind, vector.0.get("random_bytes_hex")) {
@@ -126,14 +133,14 @@ fn decoded_fields(
         },
         ..parts
     };
-    let text = kind.format(pack(kind.fields(), given));
+    let text = kind.format(pack(kind.fields(), components));
     let mut fields = vec![
         ("uuid".to_owned(), json!(text)),
         ("ulid".to_owned(), json!(text)),
         ("id".to_owned(), json!(text)),
         ("unix_ts_ms".to_owned(), json!(timestamp_ms)),
         ("ms_since_epoch".to_owned(), json!(parts.time)),
-        ("bytes_hex".to_owned(), json!(hex(&id.to_be_bytes()))),
+        ("bytes_hex".to_owned(), json!(encode_hex(&id.to_be_bytes()))),
         ("rand_a".to_owned(), json!(format!("{:03x}", parts.random >> 62))),
         ("rand_b".to_owned(), json!(format!("{:016x}", parts.random as u64 & ((1 << 62) - 1)))),
         ("dc_or_worker5".to_owned(), json!(parts.node >> 5)),
@@ -149,20 +156,20 @@ fn decoded_fields(
         fields.push((field.to_owned(), json!(timestamp_ms / 1_000)));
     }
     if let (Some(user), Some(shards @ 1..)) =
-        (number(&vector.0["user_id"]), number(&vector.0["logical_shards"]))
+        (parse_number(&vector.0["user_id"]), parse_number(&vector.0["logical_shards"]))
     {
         fields.push(("shard".to_owned(), json!(user % shards)));
     }
-    if let (Some(count), true) = (number(&vector.0["seq"]), kind == IdScheme::Instagram) {
+    if let (Some(count), true) = (parse_number(&vector.0["seq"]), kind == IdScheme::Instagram) {
         fields.push(("seq_mod_1024".to_owned(), json!(count % 1_024)));
-        let same = count % 1_024 == parts.sequence;
-        fields.push(("seq".to_owned(), json!(if same { count } else { parts.sequence })));
+        let matches = count % 1_024 == parts.sequence;
+        fields.push(("seq".to_owned(), json!(if matches { count } else { parts.sequence })));
     }
     check_dates(vector, timestamp_ms, &mut fields);
     // Format detection must recognize the ID.
-    let readings =
-        decode(&kind.format(id)).map_err(|why| VectorError::Undecodable(why.message()))?;
-    if !readings.iter().any(|reading| reading.kind == Some(kind)) {
+    let interpretations =
+        decode(&kind.format(id)).map_err(|error| VectorError::Undecodable(error.message()))?;
+    if !interpretations.iter().any(|interpretation| interpretation.scheme == Some(kind)) {
         fields.push(("kind".to_owned(), json!("not recognized")));
     }
     Ok(fields)
@@ -170,22 +177,23 @@ fn decoded_fields(
 
 /// Compares each ISO 8601 field with the ID's timestamp, at the field's precision.
 fn check_dates(vector: &TestVector<'_>, timestamp_ms: u64, fields: &mut ComputedFields) {
-    let actual = civil::format_timestamp(timestamp_ms);
+    let actual = timestamp::format_timestamp(timestamp_ms);
     for (field, expected) in vector.0.as_object().into_iter().flatten() {
         let Some(expected) = expected.as_str() else { continue };
         let bytes = expected.as_bytes();
         if bytes.len() >= 19 && bytes[4] == b'-' && bytes[10] == b'T' && bytes[13] == b':' {
             let digits = expected.trim_end_matches('Z');
-            let same = actual.starts_with(digits);
-            fields.push((field.clone(), json!(if same { expected } else { &actual })));
+            let matches = actual.starts_with(digits);
+            fields.push((field.clone(), json!(if matches { expected } else { &actual })));
         }
     }
 }
 
 /// Drops the version and variant bits from 16 bytes, leaving 122 random bits.
-fn uuid4_random_bits(from: &[u8]) -> Result<u128, VectorError> {
-    let all = <[u8; 16]>::try_from(from).map_err(|_| VectorError::RandomLength(from.len()))?;
-    let all = u128::from_be_bytes(all);
-    debug_assert!(bytes(&hex(from)).is_some(), "hex encoding must round-trip");
-    Ok(all >> 80 << 74 | (all >> 64 & 0xfff) << 62 | all & ((1 << 62) - 1))
+fn uuid4_random_bits(random_bytes: &[u8]) -> Result<u128, VectorError> {
+    let bits = <[u8; 16]>::try_from(random_bytes)
+        .map_err(|_| VectorError::RandomLength(random_bytes.len()))?;
+    let bits = u128::from_be_bytes(bits);
+    debug_assert!(decode_hex(&encode_hex(random_bytes)).is_some(), "hex encoding must round-trip");
+    Ok(bits >> 80 << 74 | (bits >> 64 & 0xfff) << 62 | bits & ((1 << 62) - 1))
 }

@@ -10,7 +10,7 @@ mod ids;
 mod placement;
 mod vector;
 
-pub use history::kinds;
+pub use history::history_formats;
 use serde_json::Value;
 use vector::{TestVector, VectorError};
 
@@ -20,20 +20,20 @@ pub(crate) type ComputedFields = Vec<(String, Value)>;
 /// Checks one test vector; see the crate documentation for the protocol.
 #[must_use]
 #[cfg_attr(target_arch = "wasm32", wasm_bindgen::prelude::wasm_bindgen)]
-pub fn answer(question: &str) -> String {
-    match serde_json::from_str::<Value>(question) {
-        Ok(question) => check_vector(&question["header"], &question["vector"]),
-        Err(problem) => format!("unknown: invalid request: {problem}"),
+pub fn check_vector(request: &str) -> String {
+    match serde_json::from_str::<Value>(request) {
+        Ok(request) => compare_fields(&request["header"], &request["vector"]),
+        Err(error) => format!("unknown: invalid request: {error}"),
     }
 }
 
 /// Checks a history in format `format` within `budget` search steps. Returns JSON.
 #[cfg(not(target_arch = "wasm32"))]
 #[must_use]
-pub fn judge(kind: &str, bytes: &[u8], budget: u64) -> String {
+pub fn check_history(format: &str, bytes: &[u8], budget: u64) -> String {
     let start = std::time::Instant::now();
     let clock = || start.elapsed().as_micros() as u64;
-    history::check_history(kind, bytes, budget, &clock).to_string()
+    history::check_history(format, bytes, budget, &clock).to_string()
 }
 
 /// Like the native version, but reports zero elapsed time.
@@ -44,10 +44,10 @@ pub fn check_history(format: &str, bytes: &[u8], budget: u64) -> String {
     history::check_history(format, bytes, budget, &|| 0).to_string()
 }
 
-fn check_vector(header: &Value, vector: &Value) -> String {
+fn compare_fields(header: &Value, vector: &Value) -> String {
     let computed = match evaluate(header, &TestVector(vector)) {
         Ok(computed) => computed,
-        Err(problem) => return format!("unknown: {problem}"),
+        Err(error) => return format!("unknown: {error}"),
     };
     let mut matched = 0;
     for (field, actual) in computed {
@@ -70,7 +70,7 @@ fn normalize(value: &Value) -> String {
 
 fn evaluate(header: &Value, vector: &TestVector<'_>) -> Result<ComputedFields, VectorError> {
     if vector.0.is_null() {
-        return hash::header(header);
+        return hash::header_checksums(header);
     }
     let has = |field: &str| vector.0.get(field).is_some();
     match () {

@@ -10,7 +10,7 @@ use shardlab::placement::preset::ketama_points;
 use shardlab::placement::slots::redis_slot;
 
 use crate::ComputedFields;
-use crate::vector::{TestVector, VectorError, hex, number};
+use crate::vector::{TestVector, VectorError, encode_hex, parse_number};
 
 /// Bounds the time spent filling a table.
 const MAX_MAGLEV_SIZE: u64 = 10_000_000;
@@ -28,7 +28,7 @@ pub(crate) fn redis(vector: &TestVector<'_>) -> Result<ComputedFields, VectorErr
 /// The key's bucket for one bucket count, or for each count in a range.
 pub(crate) fn jump(vector: &TestVector<'_>) -> Result<ComputedFields, VectorError> {
     let key = vector.number("key")?;
-    let of = |count: u64| match count {
+    let bucket_for = |count: u64| match count {
         1..=MAX_BUCKETS => Ok(bucket(key, count as u32)),
         _ => Err(VectorError::field("buckets", "a positive 32-bit signed integer")),
     };
@@ -41,9 +41,9 @@ pub(crate) fn jump(vector: &TestVector<'_>) -> Result<ComputedFields, VectorErro
             if high > low.saturating_add(MAX_BUCKET_RANGE) {
                 return Err(VectorError::field("buckets", "a shorter range"));
             }
-            json!((low..=high).map(of).collect::<Result<Vec<_>, _>>()?)
+            json!((low..=high).map(bucket_for).collect::<Result<Vec<_>, _>>()?)
         }
-        None => json!(of(vector.number("buckets")?)?),
+        None => json!(bucket_for(vector.number("buckets")?)?),
     };
     Ok(vec![("expect".to_owned(), computed)])
 }
@@ -51,33 +51,37 @@ pub(crate) fn jump(vector: &TestVector<'_>) -> Result<ComputedFields, VectorErro
 pub(crate) fn maglev(vector: &TestVector<'_>) -> Result<ComputedFields, VectorError> {
     let size = vector.number("M")?;
     if !(2..=MAX_MAGLEV_SIZE).contains(&size)
-        || (2..).take_while(|d| d * d <= size).any(|d| size % d == 0)
+        || (2..).take_while(|divisor| divisor * divisor <= size).any(|divisor| size % divisor == 0)
     {
         return Err(VectorError::field("M", "a prime"));
     }
-    let order = |value: &Value| -> Option<(u32, u32)> {
-        let (offset, skip) = (number(&value[0])?, number(&value[1])?);
+    let parse_offset_skip = |value: &Value| -> Option<(u32, u32)> {
+        let (offset, skip) = (parse_number(&value[0])?, parse_number(&value[1])?);
         // A skip that is a multiple of the table size would probe one slot forever.
         (1..size).contains(&skip).then_some(((offset % size) as u32, skip as u32))
     };
-    let orders: Option<Vec<(u32, u32)>> = vector.list("offset_skip")?.iter().map(order).collect();
-    let orders =
-        orders.ok_or_else(|| VectorError::field("offset_skip", "pairs with a skip below M"))?;
+    let offset_skips: Option<Vec<(u32, u32)>> =
+        vector.list("offset_skip")?.iter().map(parse_offset_skip).collect();
+    let offset_skips = offset_skips
+        .ok_or_else(|| VectorError::field("offset_skip", "pairs with a skip below M"))?;
     let permutation = |(offset, skip): &(u32, u32)| {
         (0..size).map(|step| (u64::from(*offset) + step * u64::from(*skip)) % size).collect()
     };
-    let permutations: Vec<Vec<u64>> = orders.iter().map(permutation).collect();
+    let permutations: Vec<Vec<u64>> = offset_skips.iter().map(permutation).collect();
     let mut computed = vec![
         ("permutation".to_owned(), json!(permutations)),
-        ("table_all".to_owned(), json!(populate(size as u32, &orders, &vec![EQUAL_WEIGHT; orders.len()]))),
+        (
+            "table_all".to_owned(),
+            json!(populate(size as u32, &offset_skips, &vec![EQUAL_WEIGHT; offset_skips.len()])),
+        ),
     ];
-    for removed in 0..orders.len() {
+    for removed in 0..offset_skips.len() {
         // The remaining backends keep their original indices.
-        let mut rest = orders.clone();
-        rest.remove(removed);
-        let table = populate(size as u32, &rest, &vec![EQUAL_WEIGHT; rest.len()]);
-        let numbered = |at: u32| at + u32::from(at as usize >= removed);
-        let table: Vec<u32> = table.into_iter().map(numbered).collect();
+        let mut remaining = offset_skips.clone();
+        remaining.remove(removed);
+        let table = populate(size as u32, &remaining, &vec![EQUAL_WEIGHT; remaining.len()]);
+        let original_index = |index: u32| index + u32::from(index as usize >= removed);
+        let table: Vec<u32> = table.into_iter().map(original_index).collect();
         computed.push((format!("table_without_B{removed}"), json!(table)));
     }
     Ok(computed)
@@ -87,11 +91,13 @@ pub(crate) fn ketama(vector: &TestVector<'_>) -> Result<ComputedFields, VectorEr
     let servers = vector.0["servers"]
         .as_object()
         .ok_or_else(|| VectorError::field("servers", "an object"))?;
-    let memory: Option<Vec<(&str, u64)>> =
-        servers.iter().map(|(name, memory)| Some((name.as_str(), number(memory)?))).collect();
-    let servers = memory.ok_or_else(|| VectorError::field("servers", "numeric weights"))?;
-    let points: Vec<(u32, &str)> =
-        ketama_points(&servers).into_iter().map(|(point, at)| (point, servers[at].0)).collect();
+    let weights: Option<Vec<(&str, u64)>> =
+        servers.iter().map(|(name, weight)| Some((name.as_str(), parse_number(weight)?))).collect();
+    let servers = weights.ok_or_else(|| VectorError::field("servers", "numeric weights"))?;
+    let points: Vec<(u32, &str)> = ketama_points(&servers)
+        .into_iter()
+        .map(|(point, index)| (point, servers[index].0))
+        .collect();
     let mut counts: BTreeMap<&str, u32> = BTreeMap::new();
     let mut lines = String::new();
     for (point, name) in &points {
@@ -102,8 +108,8 @@ pub(crate) fn ketama(vector: &TestVector<'_>) -> Result<ComputedFields, VectorEr
     let lookup = |key: &str| {
         let digest = md5(key.as_bytes());
         let hash = u32::from_le_bytes([digest[0], digest[1], digest[2], digest[3]]);
-        let at = points.partition_point(|(point, _)| *point < hash);
-        points.get(at).or(points.first()).map(|(_, name)| *name)
+        let index = points.partition_point(|(point, _)| *point < hash);
+        points.get(index).or(points.first()).map(|(_, name)| *name)
     };
     let lookup_keys = vector.0["lookups"].as_object();
     let lookups: BTreeMap<&String, Option<&str>> =
@@ -113,7 +119,7 @@ pub(crate) fn ketama(vector: &TestVector<'_>) -> Result<ComputedFields, VectorEr
         ("points_per_server".to_owned(), json!(counts)),
         ("first_points".to_owned(), json!(points[..length("first_points")])),
         ("last_points".to_owned(), json!(points[points.len() - length("last_points")..])),
-        ("continuum_md5".to_owned(), json!(hex(&md5(lines.as_bytes())))),
+        ("continuum_md5".to_owned(), json!(encode_hex(&md5(lines.as_bytes())))),
         ("lookups".to_owned(), json!(lookups)),
     ])
 }

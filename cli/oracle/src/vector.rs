@@ -37,7 +37,8 @@ impl TestVector<'_> {
     }
 
     pub(crate) fn number(&self, field: &str) -> Result<u64, VectorError> {
-        number(&self.0[field]).ok_or_else(|| VectorError::field(field, "a non-negative integer"))
+        parse_number(&self.0[field])
+            .ok_or_else(|| VectorError::field(field, "a non-negative integer"))
     }
 
     pub(crate) fn list(&self, field: &str) -> Result<&Vec<Value>, VectorError> {
@@ -46,7 +47,7 @@ impl TestVector<'_> {
 
     /// Decodes a hex field.
     pub(crate) fn bytes(&self, field: &str) -> Result<Vec<u8>, VectorError> {
-        bytes(self.text(field)?).ok_or_else(|| VectorError::field(field, "hexadecimal digits"))
+        decode_hex(self.text(field)?).ok_or_else(|| VectorError::field(field, "hexadecimal digits"))
     }
 
     /// The hash input, under any of its known field names.
@@ -63,19 +64,19 @@ impl TestVector<'_> {
 }
 
 /// Accepts a JSON number or a decimal string.
-pub(crate) fn number(value: &Value) -> Option<u64> {
+pub(crate) fn parse_number(value: &Value) -> Option<u64> {
     value.as_u64().or_else(|| value.as_str()?.parse().ok())
 }
 
 /// Decodes a hex string.
-pub(crate) fn bytes(text: &str) -> Option<Vec<u8>> {
+pub(crate) fn decode_hex(text: &str) -> Option<Vec<u8>> {
     if !text.is_ascii() || !text.len().is_multiple_of(2) {
         return None;
     }
-    let pairs = (0..text.len()).step_by(2);
-    pairs.map(|at| u8::from_str_radix(text.get(at..at + 2)?, 16).ok()).collect()
+    let offsets = (0..text.len()).step_by(2);
+    offsets.map(|offset| u8::from_str_radix(text.get(offset..offset + 2)?, 16).ok()).collect()
 }
 
-pub(crate) fn hex(bytes: &[u8]) -> String {
+pub(crate) fn encode_hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }

@@ -37,7 +37,7 @@ impl ElleReport {
     pub(crate) fn allows(&self, level: &str) -> Option<bool> {
         let known = LEVELS.iter().find(|known| **known == level);
         let allows = known.is_some_and(|level| self.analysis.allows(level));
-        (!allows || !self.analysis.exhausted).then_some(allows)
+        (!allows || !self.analysis.hit_work_limit).then_some(allows)
     }
 
     pub(crate) fn render(&self, explain: bool) -> String {
@@ -45,8 +45,10 @@ impl ElleReport {
         let (weakest, stronger) = analysis.violated_levels();
         let strongest = LEVELS.iter().rev().find(|level| analysis.allows(level));
         let mut text = match (weakest.is_empty(), strongest) {
-            _ if analysis.exhausted => format!("{name}: unknown (search budget exhausted)\n"),
-            (true, _) => format!("{name}: no anomalies found; consistent with strict-serializable\n"),
+            _ if analysis.hit_work_limit => format!("{name}: unknown (search budget exhausted)\n"),
+            (true, _) => {
+                format!("{name}: no anomalies found; consistent with strict-serializable\n")
+            }
             (false, None) => format!("{name}: violates every level, including read-uncommitted\n"),
             (false, Some(strongest)) => {
                 format!("{name}: violates {}; satisfies at most {strongest}\n", weakest.join(", "))
@@ -79,7 +81,10 @@ impl ElleReport {
         let (not, also_not) = self.analysis.violated_levels();
         let anomalies = self.analysis.anomalies.iter().map(|anomaly| {
             let cycle: Vec<u32> = anomaly.cycle.iter().map(|edge| edge.from + 1).collect();
-            let edges = anomaly.cycle.iter().map(|edge| json!({ "why": edge.description, "because": edge.reasons }));
+            let edges = anomaly
+                .cycle
+                .iter()
+                .map(|edge| json!({ "why": edge.description, "because": edge.reasons }));
             json!({
                 "name": anomaly.name,
                 "why": anomaly.description,
@@ -93,7 +98,7 @@ impl ElleReport {
             "transactions": self.transactions,
             "committed": self.analysis.committed,
             "not": not, "also-not": also_not, "anomalies": anomalies.collect::<Vec<_>>(),
-            "exhausted": self.analysis.exhausted,
+            "exhausted": self.analysis.hit_work_limit,
         })
     }
 }

@@ -16,14 +16,14 @@ pub struct LinearizabilityReport {
 
 impl LinearizabilityReport {
     /// Parses the JSON from `oracle::check_history`; the oracle's `history` module lists its keys.
-    pub fn parse(file: &str, answer: &str) -> Result<Self, CheckError> {
-        let mut json: Value = serde_json::from_str(answer)
+    pub fn parse(file: &str, output: &str) -> Result<Self, CheckError> {
+        let mut json: Value = serde_json::from_str(output)
             .map_err(|source| CheckError::InvalidVerdict { file: file.into(), source })?;
-        if let Some(problem) = json["problem"].as_str() {
+        if let Some(message) = json["problem"].as_str() {
             return Err(CheckError::InvalidHistory {
                 file: file.into(),
                 line: json["line"].as_u64().unwrap_or(1),
-                reason: problem.into(),
+                reason: message.into(),
             });
         }
         let linearizable = match json["verdict"].as_str() {

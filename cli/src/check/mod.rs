@@ -53,7 +53,7 @@ For example, in the jepsen format:
 pub struct CheckArgs {
     /// File format.
     #[arg(value_parser = formats())]
-    kind: String,
+    format: String,
     /// History files.
     #[arg(required = true)]
     files: Vec<PathBuf>,
@@ -71,11 +71,13 @@ pub struct CheckArgs {
     budget: u64,
     /// Print a minimal counterexample.
     #[arg(long, alias = "why")]
-    why: bool,
+    explain: bool,
 }
 
 fn formats() -> PossibleValuesParser {
-    PossibleValuesParser::new(oracle::kinds().chain(elle::FORMATS.map(|(kind, _)| kind)))
+    PossibleValuesParser::new(
+        oracle::history_formats().chain(elle::FORMATS.map(|(format, _)| format)),
+    )
 }
 
 /// Returns whether every history has the expected verdict. An unknown verdict counts as a failure.
@@ -83,20 +85,20 @@ pub fn check(args: &CheckArgs) -> Result<bool, BatchError<CheckError>> {
     let expected = args.expect.as_deref() != Some("no");
     check_all(&args.files, |file| {
         let (name, bytes) = (file.display().to_string(), fs::read_bytes(file)?);
-        let (verdict, text, json) = match elle::FORMATS.iter().find(|(kind, _)| *kind == args.kind)
-        {
-            Some((_, list)) => {
-                let report = elle::check_history(name, &bytes, *list)?;
-                (report.allows(&args.level), report.render(args.why), report.json())
-            }
-            None => {
-                let report = LinearizabilityReport::parse(
-                    &name,
-                    &oracle::judge(&args.kind, &bytes, args.budget),
-                )?;
-                (report.linearizable, report.render(args.why), report.json)
-            }
-        };
+        let (verdict, text, json) =
+            match elle::FORMATS.iter().find(|(format, _)| *format == args.format) {
+                Some((_, is_list_append)) => {
+                    let report = elle::check_history(name, &bytes, *is_list_append)?;
+                    (report.allows(&args.level), report.render(args.explain), report.json())
+                }
+                None => {
+                    let report = LinearizabilityReport::parse(
+                        &name,
+                        &oracle::check_history(&args.format, &bytes, args.budget),
+                    )?;
+                    (report.linearizable, report.render(args.explain), report.json)
+                }
+            };
         if args.json {
             println!("{json}");
         } else {
@@ -115,13 +117,20 @@ mod tests {
         let batch = include_str!("batch.jsonl");
         let linearizable = |text: &str| {
             let budget = shardlab::check::Budget::default().work;
-            let answer = oracle::judge("jepsen", text.as_bytes(), budget);
-            LinearizabilityReport::parse("batch", &answer).unwrap().linearizable
+            let output = oracle::check_history("jepsen", text.as_bytes(), budget);
+            LinearizabilityReport::parse("batch", &output).unwrap().linearizable
         };
         assert_eq!(linearizable(batch), Some(true));
-        let half = batch.replace(r#"["get", "y", 1]"#, r#"["get", "y", null]"#);
-        assert!(half != batch);
-        assert_eq!(linearizable(&half), Some(false), "a read observed only part of a batch");
-        assert!(FORMATS.ends_with(batch) && oracle::kinds().all(|kind| FORMATS.contains(kind)));
+        let partial_batch = batch.replace(r#"["get", "y", 1]"#, r#"["get", "y", null]"#);
+        assert!(partial_batch != batch);
+        assert_eq!(
+            linearizable(&partial_batch),
+            Some(false),
+            "a read observed only part of a batch"
+        );
+        assert!(
+            FORMATS.ends_with(batch)
+                && oracle::history_formats().all(|format| FORMATS.contains(format))
+        );
     }
 }

@@ -7,8 +7,8 @@ use std::path::Path;
 
 use shardlab::LABS;
 use shardlab::labs::transactions::Process;
-use shardlab::labs::transactions::fact::{DatabaseView, database};
 use shardlab::labs::transactions::hermitage::{ANOMALIES, cell, known_difference};
+use shardlab::labs::transactions::inspect::{DatabaseView, database};
 use shardlab::labs::transactions::level::{LEVELS, PRODUCTS};
 use shardlab::session::Session;
 
@@ -40,22 +40,22 @@ pub fn run_scenario(text: &str) -> Option<DatabaseView> {
 
 /// The README's marks (prevented or not, one per anomaly) for one DBMS and isolation level.
 fn published_row(table: &str, dbms: &str, level: &str) -> Option<Vec<String>> {
-    let (product, _) = LISTING_FILES.iter().find(|(_, actual)| *actual == dbms)?;
+    let (product, _) = LISTING_FILES.iter().find(|(_, keyword)| *keyword == dbms)?;
     let mut current_product = "";
     table.lines().filter(|line| line.starts_with("| ")).find_map(|line| {
         let cells: Vec<&str> = line.trim_matches('|').split('|').map(str::trim).collect();
-        let [name, called, _, marks @ ..] = cells.as_slice() else { return None };
+        let [name, level_cell, _, marks @ ..] = cells.as_slice() else { return None };
         current_product = if name.is_empty() { current_product } else { name };
-        let (_, rest) = called.split_once('"')?;
-        let (word, rest) = rest.split_once('"')?;
+        let (_, rest) = level_cell.split_once('"')?;
+        let (keyword, rest) = rest.split_once('"')?;
         let suffix = if rest.contains("(snapshot)") { "-snapshot" } else { "" };
-        let expected = current_product == *product
-            && format!("{}{suffix}", word.trim_end_matches(" isolation").replace(' ', "-"))
+        let is_match = current_product == *product
+            && format!("{}{suffix}", keyword.trim_end_matches(" isolation").replace(' ', "-"))
                 == level;
         // `R/O` means prevented only in read-only transactions.
         let mark =
             |mark: &&str| if *mark == "R/O" { "some".to_owned() } else { (*mark).to_owned() };
-        expected.then(|| marks.iter().map(mark).collect())
+        is_match.then(|| marks.iter().map(mark).collect())
     })
 }
 
@@ -65,24 +65,27 @@ type Difference = (String, Option<&'static str>);
 fn print_matrix(readme: &str, differences: &mut Vec<Difference>) -> Result<(), IsolationError> {
     let header = ["", "level"].into_iter().chain(ANOMALIES).map(str::to_owned).collect();
     let (mut lines, mut compared): (Vec<Vec<String>>, _) = (vec![header], 0);
-    for (dbms, level, (word, _)) in LEVELS {
-        let expected = published_row(readme, dbms.keyword(), word).unwrap_or_default();
-        let mut line = vec![dbms.keyword().to_owned(), (*word).to_owned()];
+    for (dbms, level, (keyword, _)) in LEVELS {
+        let expected = published_row(readme, dbms.keyword(), keyword).unwrap_or_default();
+        let mut line = vec![dbms.keyword().to_owned(), (*keyword).to_owned()];
         for (column, anomaly) in ANOMALIES.into_iter().enumerate() {
-            let name = format!("{} {word} {anomaly}", dbms.keyword());
+            let name = format!("{} {keyword} {anomaly}", dbms.keyword());
             let actual = cell(*level, column, run_scenario)
                 .ok_or_else(|| IsolationError::InvalidCase(name.clone()))?;
             let expected = expected.get(column).map(String::as_str);
             compared += usize::from(expected.is_some());
             if expected.is_some() && expected != actual.published {
-                differences.push((format!("{name}: our copy of the published result is out of date"), None));
+                differences.push((
+                    format!("{name}: our copy of the published result is out of date"),
+                    None,
+                ));
             }
-            line.push(match expected.filter(|expected| *expected != actual.mark.symbol()) {
+            line.push(match expected.filter(|expected| *expected != actual.prevented.symbol()) {
                 Some(expected) => {
                     differences.push((name, known_difference(*level, anomaly)));
-                    format!("{} ({expected})", actual.mark.symbol())
+                    format!("{} ({expected})", actual.prevented.symbol())
                 }
-                None => actual.mark.symbol().to_owned(),
+                None => actual.prevented.symbol().to_owned(),
             });
         }
         lines.push(line);
@@ -97,29 +100,33 @@ fn print_matrix(readme: &str, differences: &mut Vec<Difference>) -> Result<(), I
 }
 
 /// Runs a Hermitage checkout. Returns whether every difference has a known explanation.
-pub fn isolation(folder: &Path) -> Result<bool, IsolationError> {
+pub fn run(checkout: &Path) -> Result<bool, IsolationError> {
     let mut differences = Vec::new();
-    print_matrix(&fs::read(&folder.join("README.md"))?, &mut differences)?;
-    for (dbms, (word, _)) in PRODUCTS {
-        let file = folder.join(word).with_extension("md");
+    print_matrix(&fs::read(&checkout.join("README.md"))?, &mut differences)?;
+    for (dbms, (keyword, _)) in PRODUCTS {
+        let file = checkout.join(keyword).with_extension("md");
         if !file.exists() {
             continue;
         }
-        let located = |source| IsolationError::Listing { path: file.clone(), source };
-        let listings = listing::read(&fs::read(&file)?, *dbms).map_err(located)?;
-        let before = differences.len();
+        let with_path = |source| IsolationError::Listing { path: file.clone(), source };
+        let listings = listing::parse_listings(&fs::read(&file)?, *dbms).map_err(with_path)?;
+        let previous_count = differences.len();
         for listing in &listings {
-            if let Some(mismatch) = listing.first_difference().map_err(located)? {
-                let description = format!("{word}.md:{}: {mismatch}", mismatch.line);
+            if let Some(mismatch) = listing.first_mismatch().map_err(with_path)? {
+                let description = format!("{keyword}.md:{}: {mismatch}", mismatch.line);
                 differences.push((description, listing.explain(&mismatch)));
             }
         }
-        println!("{word}.md: {} of {} listings differ", differences.len() - before, listings.len());
+        println!(
+            "{keyword}.md: {} of {} listings differ",
+            differences.len() - previous_count,
+            listings.len()
+        );
     }
-    for (what, why) in &differences {
-        println!("{what}\n  {}", why.unwrap_or("UNEXPLAINED"));
+    for (description, explanation) in &differences {
+        println!("{description}\n  {}", explanation.unwrap_or("UNEXPLAINED"));
     }
-    Ok(differences.iter().all(|(_, why)| why.is_some()))
+    Ok(differences.iter().all(|(_, explanation)| explanation.is_some()))
 }
 
 #[cfg(test)]

@@ -49,7 +49,7 @@ enum MismatchKind {
 /// A step and its published outcome.
 #[derive(Debug, Default)]
 struct ListingStep {
-    number: usize,
+    line_number: usize,
     session: String,
     step: String,
     waits: bool,
@@ -73,13 +73,13 @@ fn translate_sql(sql: &str) -> Result<String, ListingError> {
     let sql = words.collect::<Vec<_>>().join(" ").replace(" where true", "");
     let sql = sql.replace("mod(value, ", "value % ").replace(") = 0", " = 0");
     let sql = sql.as_str();
-    let row = |id: &str| format!("k{}", id.trim());
+    let row_key = |id: &str| format!("k{}", id.trim());
     let predicate = |rest: &str| match rest.trim().strip_prefix("where ") {
         None => "all".to_owned(),
         Some(rest) => match (rest.strip_prefix("id = "), rest.strip_prefix("id in (")) {
-            (Some(id), _) => row(id),
+            (Some(id), _) => row_key(id),
             (_, Some(ids)) => {
-                ids.trim_end_matches(')').split(',').map(row).collect::<Vec<_>>().join(" ")
+                ids.trim_end_matches(')').split(',').map(row_key).collect::<Vec<_>>().join(" ")
             }
             _ => format!("where {rest}"),
         },
@@ -96,7 +96,9 @@ fn translate_sql(sql: &str) -> Result<String, ListingError> {
     if let Some(rest) = sql.strip_prefix("update test set value = ") {
         let (value, rows) = rest.split_once(" where ").unwrap_or((rest, ""));
         return Ok(match rows.strip_prefix("id = ") {
-            Some(id) => format!("write {0} = {1}", row(id), value.replace("value", &row(id))),
+            Some(id) => {
+                format!("write {0} = {1}", row_key(id), value.replace("value", &row_key(id)))
+            }
             None if rows.is_empty() => format!("write value = {value}"),
             None => format!("write value = {value} where {rows}"),
         });
@@ -104,7 +106,7 @@ fn translate_sql(sql: &str) -> Result<String, ListingError> {
     let values = sql.strip_prefix("insert into test (id, value) values").map(str::trim);
     let pair = values.and_then(|it| it.strip_prefix('(')?.strip_suffix(')')?.split_once(','));
     match pair {
-        Some((id, value)) => Ok(format!("insert {} = {}", row(id), value.trim())),
+        Some((id, value)) => Ok(format!("insert {} = {}", row_key(id), value.trim())),
         None => Err(ListingError::UnsupportedStatement(sql.into())),
     }
 }
@@ -113,17 +115,17 @@ fn translate_sql(sql: &str) -> Result<String, ListingError> {
 /// `tell 0 "sql" # comment` in its FoundationDB shell script.
 fn split_line(line: &str) -> Option<(String, &str, &str)> {
     if let Some(rest) = line.strip_prefix("    tell ") {
-        let (number, rest) = rest.split_once(" \"")?;
-        let (sql, remark) = rest.split_once('"')?;
-        return Some((format!("t{}", number.parse::<u8>().ok()? + 1), sql, remark));
+        let (session_index, rest) = rest.split_once(" \"")?;
+        let (sql, comment) = rest.split_once('"')?;
+        return Some((format!("t{}", session_index.parse::<u8>().ok()? + 1), sql, comment));
     }
-    let (sql, remark) = line.split_once("-- ")?;
-    let session = words(remark).next().filter(|it| is_session(it) || *it == "either")?;
-    Some((session.to_owned(), sql, remark))
+    let (sql, comment) = line.split_once("-- ")?;
+    let session = words(comment).next().filter(|it| is_session(it) || *it == "either")?;
+    Some((session.to_owned(), sql, comment))
 }
 
-fn words(remark: &str) -> impl Iterator<Item = &str> {
-    remark.split([' ', ',', '.', ':', '"', '(', ')', '-']).filter(|word| !word.is_empty())
+fn words(comment: &str) -> impl Iterator<Item = &str> {
+    comment.split([' ', ',', '.', ':', '"', '(', ')', '-']).filter(|word| !word.is_empty())
 }
 
 fn is_session(word: &str) -> bool {
@@ -131,33 +133,36 @@ fn is_session(word: &str) -> bool {
 }
 
 /// Parses all listings in the Markdown file of one DBMS.
-pub(super) fn read(text: &str, dbms: DatabaseProduct) -> Result<Vec<Listing>, ListingError> {
-    let fresh =
+pub(super) fn parse_listings(
+    text: &str,
+    dbms: DatabaseProduct,
+) -> Result<Vec<Listing>, ListingError> {
+    let new_listing =
         || Listing { level: dbms.default_level(), lines: Vec::new(), in_transaction: Vec::new() };
-    let (mut all, mut listing) = (Vec::new(), fresh());
-    for (number, line) in (1..).zip(text.to_lowercase().lines()) {
+    let (mut listings, mut listing) = (Vec::new(), new_listing());
+    for (line_number, line) in (1..).zip(text.to_lowercase().lines()) {
         if matches!(line.trim(), "```" | ";;") {
-            all.push(std::mem::replace(&mut listing, fresh()));
+            listings.push(std::mem::replace(&mut listing, new_listing()));
         }
-        let Some((session, sql, remark)) = split_line(line) else { continue };
+        let Some((session, sql, comment)) = split_line(line) else { continue };
         let autocommit = !listing.in_transaction.contains(&session);
         for sql in sql.split(';').map(str::trim).filter(|sql| !sql.is_empty()) {
-            listing.add(dbms, number, &session, sql)?;
+            listing.add(dbms, line_number, &session, sql)?;
         }
-        listing.parse_comment(&session, remark);
+        listing.parse_comment(&session, comment);
         if autocommit && !listing.in_transaction.contains(&session) {
-            listing.add(dbms, number, &session, "commit")?;
+            listing.add(dbms, line_number, &session, "commit")?;
         }
     }
-    all.retain(|listing| !listing.lines.is_empty());
-    Ok(all)
+    listings.retain(|listing| !listing.lines.is_empty());
+    Ok(listings)
 }
 
 impl Listing {
     fn add(
         &mut self,
         dbms: DatabaseProduct,
-        number: usize,
+        line_number: usize,
         session: &str,
         sql: &str,
     ) -> Result<(), ListingError> {
@@ -178,7 +183,7 @@ impl Listing {
             self.in_transaction.retain(|open| open != session);
         }
         self.lines.push(ListingStep {
-            number,
+            line_number,
             session: session.to_owned(),
             step: translate_sql(sql)?,
             ..ListingStep::default()
@@ -189,13 +194,13 @@ impl Listing {
     /// Extracts expected outcomes from a comment such as `T2, BLOCKS`. Each applies to the latest
     /// statement of the most recently mentioned session.
     fn parse_comment(&mut self, session: &str, comment: &str) {
-        let (words, mut about): (Vec<&str>, _) = (words(comment).collect(), session);
-        for at in 0..words.len() {
-            about = if is_session(words[at]) { words[at] } else { about };
-            let Some(line) = self.lines.iter_mut().rfind(|line| line.session == about) else {
+        let (words, mut subject): (Vec<&str>, _) = (words(comment).collect(), session);
+        for index in 0..words.len() {
+            subject = if is_session(words[index]) { words[index] } else { subject };
+            let Some(line) = self.lines.iter_mut().rfind(|line| line.session == subject) else {
                 continue;
             };
-            match words[at..] {
+            match words[index..] {
                 ["blocks", "but", ..] => {}
                 ["blocks", ..] => line.waits = true,
                 ["error" | "ora" | "deadlocked", ..] | ["aborted", "due", ..] => line.fails = true,
@@ -212,19 +217,23 @@ impl Listing {
     }
 
     /// Replays the listing and returns the first step that differs from its published outcome.
-    pub(super) fn first_difference(&self) -> Result<Option<Mismatch>, ListingError> {
+    pub(super) fn first_mismatch(&self) -> Result<Option<Mismatch>, ListingError> {
         let steps: Vec<String> =
             self.lines.iter().map(|it| format!("{}: {}", it.session, it.step)).collect();
         let text = scenario(self.level, "k1 = 10, k2 = 20", &steps.join("\n"));
         let mut view = run_scenario(&text).ok_or(ListingError::InvalidScenario(text))?;
         for (line, step) in self.lines.iter().zip(steps) {
-            let Some(at) =
+            let Some(index) =
                 view.steps.iter().position(|it| *view.sessions[it.session] == line.session)
             else {
-                return Ok(Some(Mismatch { line: line.number, step, kind: MismatchKind::NotExecuted }));
+                return Ok(Some(Mismatch {
+                    line: line.line_number,
+                    step,
+                    kind: MismatchKind::NotExecuted,
+                }));
             };
-            let actual = view.steps.remove(at);
-            let fails = matches!(&actual.result, StepResult::Failed(why) if *why != StepError::NoTransaction);
+            let actual = view.steps.remove(index);
+            let fails = matches!(&actual.result, StepResult::Failed(error) if *error != StepError::NoTransaction);
             let waits = !actual.blocked_by.is_empty();
             let kind = match (&actual.result, &line.rows) {
                 _ if fails && !line.fails => MismatchKind::UnexpectedFailure,
@@ -241,14 +250,14 @@ impl Listing {
                     }
                     MismatchKind::Rows { expected: expected.clone(), actual: rows }
                 }
-                (StepResult::Changed(count), Some(expected))
+                (StepResult::RowsAffected(count), Some(expected))
                     if *count as usize != expected.len() =>
                 {
                     MismatchKind::AffectedRows { expected: expected.len(), actual: *count as usize }
                 }
                 _ => continue,
             };
-            return Ok(Some(Mismatch { line: line.number, step, kind }));
+            return Ok(Some(Mismatch { line: line.line_number, step, kind }));
         }
         Ok(None)
     }
@@ -296,21 +305,25 @@ mod tests {
         commit; -- T1. T2 gets an ERROR\nselect * from test; -- either. 2 => 27\n```\n";
 
     #[test]
-    fn each_kind_of_remark_is_compared() {
-        let line = |text: &str| {
-            read(text, DatabaseProduct::Postgres).unwrap()[0]
-                .first_difference()
+    fn detects_mismatched_rows_blocking_and_errors() {
+        let mismatch_line = |text: &str| {
+            parse_listings(text, DatabaseProduct::Postgres).unwrap()[0]
+                .first_mismatch()
                 .unwrap()
                 .map(|mismatch| mismatch.line)
         };
-        assert_eq!(line(LISTING), None);
-        for (right, wrong, at) in [
+        assert_eq!(mismatch_line(LISTING), None);
+        for (original, replacement, expected_line) in [
             ("=> 20", "=> 21", 4),
             (", BLOCKS", "", 6),
             ("ERROR", "answer", 6),
             ("2 => 27", "Returns nothing", 8),
         ] {
-            assert_eq!(line(&LISTING.replace(right, wrong)), Some(at), "{right}");
+            assert_eq!(
+                mismatch_line(&LISTING.replace(original, replacement)),
+                Some(expected_line),
+                "{original}"
+            );
         }
     }
 }

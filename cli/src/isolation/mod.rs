@@ -42,7 +42,7 @@ pub struct IsolationArgs {
     pub shards: Vec<usize>,
     /// Maximum number of differences to print per specification.
     #[arg(long, alias = "show", default_value_t = 1)]
-    pub show: usize,
+    pub max_failures: usize,
     /// A Hermitage checkout, or PostgreSQL `.spec` files or directories of them. Expected output is
     /// read from `../expected`, relative to each file.
     #[arg(required = true)]
@@ -55,7 +55,7 @@ pub struct SpecResults {
     /// Identical to PostgreSQL.
     pub matched: usize,
     /// Serializable, but a different transaction or statement failed than in PostgreSQL.
-    pub other_abort: usize,
+    pub different_abort: usize,
     /// Serializable, with a serialization failure where PostgreSQL had none.
     pub extra_abort: usize,
     pub mismatches: Vec<String>,
@@ -68,10 +68,10 @@ impl SpecResults {
         self.unsupported.iter().map(|(_, count)| count).sum()
     }
 
-    fn skip(&mut self, why: String, count: usize) {
-        match self.unsupported.iter_mut().find(|(known, _)| *known == why) {
-            Some((_, known)) => *known += count,
-            None => self.unsupported.push((why, count)),
+    fn skip(&mut self, reason: String, count: usize) {
+        match self.unsupported.iter_mut().find(|(known, _)| *known == reason) {
+            Some((_, total)) => *total += count,
+            None => self.unsupported.push((reason, count)),
         }
     }
 }
@@ -79,40 +79,42 @@ impl SpecResults {
 /// Returns whether all results match the published ones.
 pub fn isolation(args: &IsolationArgs) -> Result<bool, IsolationError> {
     let mut passed = true;
-    let (mut all, mut matched, mut skipped) = (0, 0, 0);
+    let (mut total, mut matched, mut skipped) = (0, 0, 0);
     for path in &args.paths {
         if path.join("postgres.md").is_file() {
-            passed &= hermitage::isolation(path)?;
+            passed &= hermitage::run(path)?;
             continue;
         }
-        for path in fs::expand(&[path], &["spec"])? {
+        for path in fs::expand_dirs(&[path], &["spec"])? {
             let name = path.file_stem().unwrap_or_default().to_string_lossy().into_owned();
-            let (spec, permutations) = read(&path, &name)?;
+            let (spec, permutations) = load_spec(&path, &name)?;
             for shards in &args.shards {
                 let results = run_spec(&spec, &permutations, *shards);
                 println!("{}", summary_line(&name, *shards, permutations.len(), &results));
-                for mismatches in results.mismatches.iter().take(args.show) {
-                    eprintln!("  {mismatches}");
+                for mismatch in results.mismatches.iter().take(args.max_failures) {
+                    eprintln!("  {mismatch}");
                 }
-                (all, matched) =
-                    (all + permutations.len(), matched + results.matched + results.other_abort);
+                (total, matched) = (
+                    total + permutations.len(),
+                    matched + results.matched + results.different_abort,
+                );
                 skipped += results.skipped();
                 passed &= results.mismatches.is_empty();
             }
         }
     }
-    if all > 0 {
+    if total > 0 {
         println!(
             "{matched} of {} permutations match PostgreSQL, {skipped} skipped as unsupported",
-            all - skipped
+            total - skipped
         );
     }
     Ok(passed)
 }
 
-fn read(path: &Path, name: &str) -> Result<(IsolationSpec, Vec<Permutation>), IsolationError> {
-    let located = |source| IsolationError::Spec { path: path.into(), source };
-    let spec = spec::parse_spec(&fs::read(path)?).map_err(located)?;
+fn load_spec(path: &Path, name: &str) -> Result<(IsolationSpec, Vec<Permutation>), IsolationError> {
+    let with_path = |source| IsolationError::Spec { path: path.into(), source };
+    let spec = spec::parse_spec(&fs::read(path)?).map_err(with_path)?;
     let folder = path.parent().and_then(Path::parent).unwrap_or(Path::new("."));
     let expected = fs::read(&folder.join("expected").join(format!("{name}.out")))?;
     let permutations = spec::parse_expected(&expected, &spec);
@@ -120,23 +122,26 @@ fn read(path: &Path, name: &str) -> Result<(IsolationSpec, Vec<Permutation>), Is
 }
 
 fn summary_line(name: &str, shards: usize, permutations: usize, results: &SpecResults) -> String {
-    let tried = permutations - results.skipped();
+    let executed = permutations - results.skipped();
     let mut line = format!("{name}: {shards} shards: ");
-    match (results.matched * 100).checked_div(tried) {
+    match (results.matched * 100).checked_div(executed) {
         Some(rate) => {
-            line += &format!("{} of {tried} permutations match PostgreSQL ({rate} %)", results.matched);
+            line += &format!(
+                "{} of {executed} permutations match PostgreSQL ({rate} %)",
+                results.matched
+            );
         }
         None => line += "no permutations run",
     }
-    if results.other_abort + results.extra_abort > 0 {
-        let (other_abort, extra_abort) = (results.other_abort, results.extra_abort);
+    if results.different_abort + results.extra_abort > 0 {
+        let (different_abort, extra_abort) = (results.different_abort, results.extra_abort);
         line += &format!(
-            "; {other_abort} with a different abort, {extra_abort} with an extra abort, all \
+            "; {different_abort} with a different abort, {extra_abort} with an extra abort, all \
              serializable"
         );
     }
-    for (why, count) in &results.unsupported {
-        line += &format!("; {count} skipped: {why}");
+    for (reason, count) in &results.unsupported {
+        line += &format!("; {count} skipped: {reason}");
     }
     line
 }
@@ -155,19 +160,22 @@ pub fn run_spec(spec: &IsolationSpec, permutations: &[Permutation], shards: usiz
             {
                 let failed =
                     permutation.events.iter().any(|(_, outcome)| is_serialization_failure(outcome));
-                if failed { results.other_abort += 1 } else { results.extra_abort += 1 }
+                if failed { results.different_abort += 1 } else { results.extra_abort += 1 }
             }
-            Ok(Some(mismatches)) => {
-                results.mismatches.push(format!("{}: {mismatches}", permutation.steps.join(" ")));
+            Ok(Some(mismatch)) => {
+                results.mismatches.push(format!("{}: {mismatch}", permutation.steps.join(" ")));
             }
-            Err(why) => results.skip(why.to_string(), 1),
+            Err(reason) => results.skip(reason.to_string(), 1),
         }
     }
     results
 }
 
 fn is_serialization_failure(outcome: &StepOutcome) -> bool {
-    matches!(outcome, StepOutcome::Refused(ErrorClass::ReadWriteDependencies | ErrorClass::ConcurrentUpdate))
+    matches!(
+        outcome,
+        StepOutcome::Failed(ErrorClass::ReadWriteDependencies | ErrorClass::ConcurrentUpdate)
+    )
 }
 
 struct PermutationRunner {
@@ -198,26 +206,26 @@ fn normalize(
 
 fn dump_tables(cluster: &mut Cluster) -> Vec<Vec<shardlab::sql::value::Row>> {
     let names: Vec<String> = cluster.gateway().catalog().tables.keys().cloned().collect();
-    let mut all = |name: String| {
+    let mut sorted_rows = |name: String| {
         let replies = cluster.run(&format!("select * from {name}")).unwrap_or_default();
         let mut rows = replies.into_iter().flat_map(|reply| reply.rows).collect::<Vec<_>>();
         rows.sort();
         rows
     };
-    names.into_iter().map(&mut all).collect()
+    names.into_iter().map(&mut sorted_rows).collect()
 }
 
-fn permutations(of: &[usize]) -> Vec<Vec<usize>> {
-    let Some((first, rest)) = of.split_first() else { return vec![Vec::new()] };
-    let put = |permutation: &Vec<usize>, at: usize| {
+fn permutations(items: &[usize]) -> Vec<Vec<usize>> {
+    let Some((first, rest)) = items.split_first() else { return vec![Vec::new()] };
+    let insert_at = |permutation: &Vec<usize>, index: usize| {
         let mut permutation = permutation.clone();
-        permutation.insert(at, *first);
+        permutation.insert(index, *first);
         permutation
     };
     permutations(rest)
         .iter()
         .flat_map(|permutation| {
-            (0..=permutation.len()).map(|at| put(permutation, at)).collect::<Vec<_>>()
+            (0..=permutation.len()).map(|index| insert_at(permutation, index)).collect::<Vec<_>>()
         })
         .collect()
 }
@@ -243,21 +251,21 @@ fn classify_reply(reply: Result<Reply, SqlError>) -> Result<StepOutcome, Unsuppo
                 reply.rows.iter().map(|row| row.iter().map(cell).collect()).collect(),
             ))
         }
-        Err(problem) => {
+        Err(error) => {
             // PostgreSQL's expected output has no SQLSTATEs, so errors are compared by its wording.
-            let reason = spec::error_class(&problem.message);
-            let is_known = TXN_ERRORS.contains(&problem.state);
-            if is_known { Ok(StepOutcome::Refused(reason)) } else { Err(Unsupported::Sql(problem)) }
+            let reason = spec::error_class(&error.message);
+            let is_known = TXN_ERRORS.contains(&error.state);
+            if is_known { Ok(StepOutcome::Failed(reason)) } else { Err(Unsupported::Sql(error)) }
         }
     }
 }
 
 fn statements(text: &str) -> Result<Vec<String>, Unsupported> {
-    let all = parse(text, Dialect::Postgres).map_err(Unsupported::Sql)?;
-    let own = |span: shardlab::sql::error::Span| {
+    let parsed = parse(text, Dialect::Postgres).map_err(Unsupported::Sql)?;
+    let source_text = |span: shardlab::sql::error::Span| {
         text.get(span.start as usize..span.end as usize).unwrap_or_default().to_owned()
     };
-    Ok(all.into_iter().map(|(_, span)| own(span)).collect())
+    Ok(parsed.into_iter().map(|(_, span)| source_text(span)).collect())
 }
 
 impl PermutationRunner {
@@ -270,69 +278,69 @@ impl PermutationRunner {
     fn run(
         &mut self,
         spec: &IsolationSpec,
-        run: &Permutation,
+        permutation: &Permutation,
     ) -> Result<Option<String>, Unsupported> {
         for text in &spec.setup {
             self.cluster.run(text).map_err(Unsupported::Sql)?;
         }
-        for (at, session) in spec.sessions.iter().enumerate() {
+        for (index, session) in spec.sessions.iter().enumerate() {
             self.pending.push((String::new(), Vec::new()));
             if let Some(setup) = &session.setup {
-                self.pending[at].1 = statements(setup)?;
-                self.resume(at, None)?;
+                self.pending[index].1 = statements(setup)?;
+                self.resume(index, None)?;
             }
         }
         self.events.clear();
-        for name in &run.steps {
+        for name in &permutation.steps {
             let step = |session: &spec::SpecSession| {
                 session.steps.iter().find(|step| step.0 == *name).map(|step| step.1.clone())
             };
             let found = spec.sessions.iter().enumerate();
-            let found = found.filter_map(|(at, session)| Some((at, step(session)?))).next();
-            let (at, sql) = found.ok_or_else(|| Unsupported::Step(name.clone()))?;
-            if self.cluster.is_blocked(at as u32 + 1) {
+            let found = found.filter_map(|(index, session)| Some((index, step(session)?))).next();
+            let (index, sql) = found.ok_or_else(|| Unsupported::Step(name.clone()))?;
+            if self.cluster.is_blocked(index as u32 + 1) {
                 return Ok(Some(format!("cannot start {name}: its session is blocked")));
             }
             self.started.push(name.clone());
-            self.pending[at] = (name.clone(), statements(&sql)?);
-            self.resume(at, None)?;
+            self.pending[index] = (name.clone(), statements(&sql)?);
+            self.resume(index, None)?;
             while let Some((session, reply)) = self.cluster.resume_next() {
                 self.resume(session as usize - 1, Some(reply))?;
             }
         }
-        Ok(self.first_mismatch(spec, run))
+        Ok(self.first_mismatch(spec, permutation))
     }
 
     /// Runs a session's step until it completes, fails or blocks.
     fn resume(
         &mut self,
-        at: usize,
+        index: usize,
         mut reply: Option<Result<Reply, SqlError>>,
     ) -> Result<(), Unsupported> {
-        let name = self.pending[at].0.clone();
+        let name = self.pending[index].0.clone();
         loop {
-            let done = match reply.take() {
+            let result = match reply.take() {
                 Some(reply) => reply,
-                None if self.pending[at].1.is_empty() => return Ok(()),
+                None if self.pending[index].1.is_empty() => return Ok(()),
                 None => {
-                    let text = self.pending[at].1.remove(0);
+                    let text = self.pending[index].1.remove(0);
                     let parsed = parse(&text, Dialect::Postgres).map_err(Unsupported::Sql)?;
                     let Some((statement, _)) = parsed.first() else { continue };
-                    match self.cluster.start(at as u32 + 1, statement) {
+                    match self.cluster.start(index as u32 + 1, statement) {
                         Progress::Done(reply) => reply,
                         Progress::Blocked => {
-                            self.events.push((name, StepOutcome::Waits));
+                            self.events.push((name, StepOutcome::Blocked));
                             return Ok(());
                         }
                     }
                 }
             };
-            let outcome = classify_reply(done)?;
-            let failed = matches!(outcome, StepOutcome::Refused(_));
+            let outcome = classify_reply(result)?;
+            let failed = matches!(outcome, StepOutcome::Failed(_));
             // A multi-statement step reports only its last result.
-            if failed || self.pending[at].1.is_empty() {
+            if failed || self.pending[index].1.is_empty() {
                 self.events.push((name, outcome));
-                self.pending[at].1.clear();
+                self.pending[index].1.clear();
                 return Ok(());
             }
         }
@@ -344,29 +352,31 @@ impl PermutationRunner {
 
     /// Whether some serial order of the committed sessions yields the same results and final state.
     fn check_serializable(&mut self, spec: &IsolationSpec, shards: usize) -> bool {
-        let commits = |at: usize| {
-            let own = |name: &str| spec.sessions[at].steps.iter().any(|step| step.0 == name);
-            let mut own = self.events.iter().filter(|(name, _)| own(name));
-            !own.any(|(_, observed)| matches!(observed, StepOutcome::Refused(_)))
+        let commits = |index: usize| {
+            let in_session =
+                |name: &str| spec.sessions[index].steps.iter().any(|step| step.0 == name);
+            let mut session_events = self.events.iter().filter(|(name, _)| in_session(name));
+            !session_events.any(|(_, observed)| matches!(observed, StepOutcome::Failed(_)))
         };
-        let committed: Vec<usize> = (0..spec.sessions.len()).filter(|at| commits(*at)).collect();
+        let committed: Vec<usize> =
+            (0..spec.sessions.len()).filter(|index| commits(*index)).collect();
         let final_rows = dump_tables(&mut self.cluster);
         let observed: Vec<(String, StepOutcome)> = self.normalized_events(spec);
         permutations(&committed).into_iter().any(|permutation| {
             let mut replay = Self::new(shards);
             let names: Vec<String> = permutation
                 .iter()
-                .flat_map(|at| {
-                    let own =
-                        |name: &String| spec.sessions[*at].steps.iter().any(|it| it.0 == *name);
-                    let began = self.started.iter().filter(|name| own(name));
-                    began.cloned().collect::<Vec<_>>()
+                .flat_map(|index| {
+                    let in_session =
+                        |name: &String| spec.sessions[*index].steps.iter().any(|it| it.0 == *name);
+                    let started = self.started.iter().filter(|name| in_session(name));
+                    started.cloned().collect::<Vec<_>>()
                 })
                 .collect();
             let steps = Permutation { steps: names, events: Vec::new() };
-            let is_run = replay.run(spec, &steps).is_ok();
+            let succeeded = replay.run(spec, &steps).is_ok();
             let replayed = replay.normalized_events(spec);
-            is_run
+            succeeded
                 && replayed.iter().all(|event| observed.contains(event))
                 && dump_tables(&mut replay.cluster) == final_rows
         })
@@ -374,14 +384,15 @@ impl PermutationRunner {
 
     /// Excludes lock waits.
     fn normalized_events(&self, spec: &IsolationSpec) -> Vec<(String, StepOutcome)> {
-        let all = self.events.iter().filter(|(_, outcome)| *outcome != StepOutcome::Waits);
-        all.map(|event| normalize(spec, event)).collect()
+        let completions =
+            self.events.iter().filter(|(_, outcome)| *outcome != StepOutcome::Blocked);
+        completions.map(|event| normalize(spec, event)).collect()
     }
 
     fn first_mismatch(&self, spec: &IsolationSpec, permutation: &Permutation) -> Option<String> {
         let count = self.events.len().max(permutation.events.len());
-        (0..count).find_map(|at| {
-            let (actual, expected) = (self.events.get(at), permutation.events.get(at));
+        (0..count).find_map(|index| {
+            let (actual, expected) = (self.events.get(index), permutation.events.get(index));
             let (actual, expected) =
                 (actual.map(|it| normalize(spec, it)), expected.map(|it| normalize(spec, it)));
             (actual != expected).then(|| format!("expected {expected:?}, found {actual:?}"))

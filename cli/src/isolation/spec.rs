@@ -36,12 +36,12 @@ pub struct Permutation {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum StepOutcome {
     /// Blocked on a lock.
-    Waits,
+    Blocked,
     Rows(Vec<Vec<String>>),
     /// Succeeded without a result set.
     Done,
     /// The step raised an error.
-    Refused(ErrorClass),
+    Failed(ErrorClass),
 }
 
 /// The kind of an error, without details such as table names.
@@ -62,26 +62,26 @@ pub fn parse_spec(text: &str) -> Result<IsolationSpec, SpecError> {
     let mut rest = text;
     loop {
         rest = skip_trivia(rest);
-        let (word, tail) = word(rest);
+        let (word, tail) = next_token(rest);
         rest = tail;
         match word {
             "" => return Ok(spec),
             "setup" => {
-                let (sql, tail) = block(rest)?;
+                let (sql, tail) = parse_block(rest)?;
                 match spec.sessions.last_mut() {
                     Some(session) => session.setup = Some(sql),
                     None => spec.setup.push(sql),
                 }
                 rest = tail;
             }
-            "teardown" => rest = block(rest)?.1,
+            "teardown" => rest = parse_block(rest)?.1,
             "session" => {
-                rest = self::word(skip_trivia(rest)).1;
+                rest = self::next_token(skip_trivia(rest)).1;
                 spec.sessions.push(SpecSession::default());
             }
             "step" => {
-                let (name, tail) = self::word(skip_trivia(rest));
-                let (sql, tail) = block(tail)?;
+                let (name, tail) = self::next_token(skip_trivia(rest));
+                let (sql, tail) = parse_block(tail)?;
                 let session = spec.sessions.last_mut().ok_or(SpecError::StepOutsideSession)?;
                 session.steps.push((name.to_owned(), sql));
                 rest = tail;
@@ -101,16 +101,16 @@ fn skip_trivia(text: &str) -> &str {
     rest
 }
 
-fn word(text: &str) -> (&str, &str) {
+fn next_token(text: &str) -> (&str, &str) {
     if let Some((word, rest)) = text.strip_prefix('"').and_then(|text| text.split_once('"')) {
         return (word, rest);
     }
-    let end = text.find(|letter: char| letter.is_whitespace() || letter == '{');
+    let end = text.find(|ch: char| ch.is_whitespace() || ch == '{');
     text.split_at(end.unwrap_or(text.len()))
 }
 
 /// Parses `{ sql }` and returns the SQL and the remaining input.
-fn block(text: &str) -> Result<(String, &str), SpecError> {
+fn parse_block(text: &str) -> Result<(String, &str), SpecError> {
     let inside = skip_trivia(text).strip_prefix('{').ok_or(SpecError::MissingBrace('{'))?;
     let (sql, rest) = inside.split_once('}').ok_or(SpecError::MissingBrace('}'))?;
     Ok((sql.trim().to_owned(), rest))
@@ -134,16 +134,16 @@ pub fn error_class(message: &str) -> ErrorClass {
 /// Parses an expected-output file.
 #[must_use]
 pub fn parse_expected(text: &str, spec: &IsolationSpec) -> Vec<Permutation> {
-    let mut all = Vec::new();
+    let mut permutations = Vec::new();
     for part in text.split("starting permutation: ").skip(1) {
         let (steps, mut rest) = part.split_once('\n').unwrap_or((part, ""));
         let steps =
             steps.split_whitespace().map(|step| step.trim_matches('"').to_owned()).collect();
         let mut events = Vec::new();
-        while let Some(from) =
+        while let Some(step_text) =
             rest.strip_prefix("step ").or_else(|| Some(rest.split_once("\nstep ")?.1))
         {
-            let Some((name, output)) = from.split_once(": ") else { break };
+            let Some((name, output)) = step_text.split_once(": ") else { break };
             let sql = spec.sessions.iter().flat_map(|it| &it.steps).find(|it| it.0 == name);
             let sql = sql.map_or("", |it| it.1.as_str());
             let output = output.strip_prefix(sql).unwrap_or(output);
@@ -151,23 +151,23 @@ pub fn parse_expected(text: &str, spec: &IsolationSpec) -> Vec<Permutation> {
             events.push((name.to_owned(), parse_outcome(&output[..end])));
             rest = &output[end..];
         }
-        all.push(Permutation { steps, events });
+        permutations.push(Permutation { steps, events });
     }
-    all
+    permutations
 }
 
 fn parse_outcome(output: &str) -> StepOutcome {
     if output.trim_start().starts_with("<waiting") {
-        return StepOutcome::Waits;
+        return StepOutcome::Blocked;
     }
     let lines: Vec<&str> = output.lines().collect();
     if let Some(error) = lines.iter().find_map(|line| line.strip_prefix("ERROR:")) {
-        return StepOutcome::Refused(error_class(error.trim()));
+        return StepOutcome::Failed(error_class(error.trim()));
     }
-    let is_rule =
+    let is_separator =
         |line: &&str| line.starts_with('-') && line.chars().all(|it| it == '-' || it == '+');
-    let Some(rule) = lines.iter().position(is_rule) else { return StepOutcome::Done };
-    let rows = lines[rule + 1..].iter().take_while(|line| !line.starts_with('('));
+    let Some(separator) = lines.iter().position(is_separator) else { return StepOutcome::Done };
+    let rows = lines[separator + 1..].iter().take_while(|line| !line.starts_with('('));
     let cells = |line: &&str| line.split('|').map(|cell| normalize_cell(cell.trim())).collect();
     StepOutcome::Rows(rows.map(cells).collect())
 }
@@ -197,15 +197,15 @@ mod tests {
         assert_eq!(spec.sessions.len(), 2);
         let out = "Parsed test spec with 2 sessions\n\nstarting permutation: r u w\nstep r: SELECT *\n FROM t;\na|b\n-+-\n1| x\n(1 row)\n\n\
             step u: UPDATE t SET a = 1; <waiting ...>\nstep w: SELECT 1;\nERROR:  deadlock detected\nstep u: <... completed>\n";
-        let all = parse_expected(out, &spec);
-        let of = |name: &str, seen| (name.to_owned(), seen);
+        let permutations = parse_expected(out, &spec);
+        let event = |name: &str, outcome| (name.to_owned(), outcome);
         assert_eq!(
-            all[0].events,
+            permutations[0].events,
             [
-                of("r", StepOutcome::Rows(vec![vec!["1".into(), "x".into()]])),
-                of("u", StepOutcome::Waits),
-                of("w", StepOutcome::Refused(ErrorClass::Deadlock)),
-                of("u", StepOutcome::Done),
+                event("r", StepOutcome::Rows(vec![vec!["1".into(), "x".into()]])),
+                event("u", StepOutcome::Blocked),
+                event("w", StepOutcome::Failed(ErrorClass::Deadlock)),
+                event("u", StepOutcome::Done),
             ]
         );
     }

@@ -29,7 +29,7 @@ pub(super) enum HostOutput<S: Service> {
     Trace(S::TraceEvent),
 }
 
-struct Slot<M: Machine> {
+struct HostedMachine<M: Machine> {
     machine: M,
     durable: M::Durable,
     rng: Rng,
@@ -38,38 +38,38 @@ struct Slot<M: Machine> {
 
 /// The state machines hosted by this process.
 pub(super) struct Host<S: Service> {
-    slots: BTreeMap<NodeId, Slot<Process<S>>>,
+    machines: BTreeMap<NodeId, HostedMachine<Process<S>>>,
     seed: u64,
     /// Messages between machines of this process, as (sender, recipient, message).
     local_queue: Vec<(NodeId, NodeId, Message<S>)>,
     outbox: Vec<HostOutput<S>>,
-    requests: u32,
+    last_request_id: u32,
 }
 
 /// A monotonic clock anchored to wall time at first use, because bounded-staleness reads compare
 /// timestamps across processes.
 fn now() -> Time {
     static START: OnceLock<(Instant, Duration)> = OnceLock::new();
-    let (begin, wall_time) = START.get_or_init(|| {
+    let (start, wall_time) = START.get_or_init(|| {
         let wall_time = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or(Duration::ZERO);
         (Instant::now(), wall_time)
     });
-    Time((*wall_time + begin.elapsed()).as_micros() as u64)
+    Time((*wall_time + start.elapsed()).as_micros() as u64)
 }
 
 impl<S: Service> Host<S> {
     pub(super) fn new(seed: u64) -> Self {
         Self {
-            slots: BTreeMap::new(),
+            machines: BTreeMap::new(),
             seed,
             local_queue: Vec::new(),
             outbox: Vec::new(),
-            requests: 0,
+            last_request_id: 0,
         }
     }
 
     pub(super) fn contains(&self, node: NodeId) -> bool {
-        self.slots.contains_key(&node)
+        self.machines.contains_key(&node)
     }
 
     /// Starts a machine.
@@ -79,7 +79,8 @@ impl<S: Service> Host<S> {
         let mut effects = Vec::new();
         let mut ctx = Context::new(node, now(), &mut rng, &mut effects);
         let machine = S::Process::boot(config, &durable, &mut ctx);
-        self.slots.insert(node, Slot { machine, durable, rng, timers: BTreeMap::new() });
+        self.machines
+            .insert(node, HostedMachine { machine, durable, rng, timers: BTreeMap::new() });
         self.apply(node, effects);
         self.deliver_local();
     }
@@ -95,33 +96,34 @@ impl<S: Service> Host<S> {
         node: NodeId,
         request: <Process<S> as Machine>::Request,
     ) -> RequestId {
-        self.requests += 1;
-        let id = RequestId(self.requests);
+        self.last_request_id += 1;
+        let id = RequestId(self.last_request_id);
         self.step(node, Input::Request { id, request });
         self.deliver_local();
         id
     }
 
     pub(super) fn next_timeout(&self) -> Option<Duration> {
-        let timers = self.slots.values().flat_map(|slot| slot.timers.values());
+        let timers = self.machines.values().flat_map(|hosted| hosted.timers.values());
         timers.min().map(|due| due.saturating_duration_since(Instant::now()))
     }
 
     pub(super) fn fire_timers(&mut self) {
         let now = Instant::now();
         let due: Vec<_> = self
-            .slots
+            .machines
             .iter()
-            .flat_map(|(node, slot)| {
-                slot.timers.iter().map(move |(timer, at)| (*node, *timer, *at))
+            .flat_map(|(node, hosted)| {
+                hosted.timers.iter().map(move |(timer, deadline)| (*node, *timer, *deadline))
             })
-            .filter(|(_, _, at)| *at <= now)
+            .filter(|(_, _, deadline)| *deadline <= now)
             .map(|(node, timer, _)| (node, timer))
             .collect();
         for (node, timer) in due {
             // An earlier timer in this batch may have cancelled this one.
-            let armed = self.slots.get_mut(&node).and_then(|slot| slot.timers.remove(&timer));
-            if armed.is_some_and(|at| at <= now) {
+            let armed =
+                self.machines.get_mut(&node).and_then(|hosted| hosted.timers.remove(&timer));
+            if armed.is_some_and(|deadline| deadline <= now) {
                 self.step(node, Input::Timer(timer));
             }
         }
@@ -141,9 +143,9 @@ impl<S: Service> Host<S> {
     }
 
     fn step(&mut self, node: NodeId, input: Input<Process<S>>) {
-        let Some(slot) = self.slots.get_mut(&node) else { return };
+        let Some(hosted) = self.machines.get_mut(&node) else { return };
         let mut effects = Vec::new();
-        slot.machine.step(input, &mut Context::new(node, now(), &mut slot.rng, &mut effects));
+        hosted.machine.step(input, &mut Context::new(node, now(), &mut hosted.rng, &mut effects));
         self.apply(node, effects);
     }
 
@@ -152,7 +154,7 @@ impl<S: Service> Host<S> {
         let mut outcomes = Vec::new();
         for effect in effects {
             let is_local = matches!(&effect, Effect::Send { to, .. } if self.contains(*to));
-            let Some(slot) = self.slots.get_mut(&node) else { return };
+            let Some(hosted) = self.machines.get_mut(&node) else { return };
             match effect {
                 Effect::Send { to, message } if is_local => {
                     self.local_queue.push((node, to, message));
@@ -161,17 +163,17 @@ impl<S: Service> Host<S> {
                     self.outbox.push(HostOutput::Send { from: node, to, message });
                 }
                 Effect::SetTimer { timer, after: SimDuration(micros) } => {
-                    slot.timers.insert(timer, Instant::now() + Duration::from_micros(micros));
+                    hosted.timers.insert(timer, Instant::now() + Duration::from_micros(micros));
                 }
                 Effect::CancelTimer(timer) => {
-                    slot.timers.remove(&timer);
+                    hosted.timers.remove(&timer);
                 }
                 // Storage is in memory, so reads complete immediately.
                 Effect::ReadDisk { timer, .. } => {
-                    slot.timers.insert(timer, Instant::now());
+                    hosted.timers.insert(timer, Instant::now());
                 }
                 // Writes also complete immediately.
-                Effect::Persist(write) => S::Process::apply_write(&mut slot.durable, write),
+                Effect::Persist(write) => S::Process::apply_write(&mut hosted.durable, write),
                 Effect::Reply { id, reply } => {
                     self.outbox.push(HostOutput::Reply {
                         id,
@@ -186,7 +188,7 @@ impl<S: Service> Host<S> {
                 // No write is ever pending, so a fence is a no-op.
                 Effect::Fence | Effect::Trace(_) => {}
                 Effect::Halt => {
-                    self.slots.remove(&node);
+                    self.machines.remove(&node);
                     return;
                 }
             }

@@ -51,7 +51,7 @@ pub struct NodeArgs {
     reads: String,
     /// Log size in bytes that triggers a snapshot.
     #[arg(long, alias = "snapshot", default_value_t = 20_000)]
-    snapshot: u64,
+    snapshot_bytes: u64,
     /// Run a sharded store with this many shards instead of one Raft group. Reads go through the
     /// log, and transactions are not supported.
     #[arg(long, conflicts_with = "reads", value_parser = clap::value_parser!(u32).range(1..=1000))]
@@ -61,7 +61,7 @@ pub struct NodeArgs {
     groups: u32,
     /// Migration strategy: stop-copy, catch-up, on-demand, dual-write or atomic-slot.
     #[arg(long, alias = "way", requires = "shards", default_value = "catch-up")]
-    way: String,
+    strategy: String,
 }
 
 /// Client IDs of node `i` start at `(i + 1) * CLIENT_ID_STRIDE`.
@@ -78,18 +78,20 @@ const PRECONDITION_FAILED: u64 = 22;
 /// Runs until standard input ends.
 pub fn node(args: &NodeArgs) -> Result<bool, NodeError> {
     if let Some(shards) = args.shards {
-        let Some((way, ..)) = STRATEGIES.iter().find(|(_, word, _)| *word == args.way) else {
-            return Err(NodeError::UnknownMigration(args.way.clone()));
+        let Some((strategy, ..)) =
+            STRATEGIES.iter().find(|(_, keyword, _)| *keyword == args.strategy)
+        else {
+            return Err(NodeError::UnknownMigration(args.strategy.clone()));
         };
         let mut spec = Spec::default();
-        (spec.shards, spec.groups, spec.log_bytes) = (shards, args.groups, args.snapshot);
-        (spec.strategy, spec.verifies) = (*way, true);
+        (spec.shards, spec.groups, spec.max_log_bytes) = (shards, args.groups, args.snapshot_bytes);
+        (spec.strategy, spec.verify_checksums) = (*strategy, true);
         return serve(Sharded(spec));
     }
     let Some(read_mode) = ReadMode::from_keyword(&args.reads) else {
         return Err(NodeError::UnknownReadMode(args.reads.clone()));
     };
-    serve(Replicated { read_mode, snapshot_bytes: args.snapshot })
+    serve(Replicated { read_mode, snapshot_bytes: args.snapshot_bytes })
 }
 
 fn serve(service: impl Service) -> Result<bool, NodeError> {
@@ -120,7 +122,7 @@ fn serve(service: impl Service) -> Result<bool, NodeError> {
 struct PendingRequest {
     client: String,
     msg_id: Json,
-    cas: bool,
+    is_cas: bool,
     txn: Option<Json>,
 }
 
@@ -159,7 +161,7 @@ impl<S: Service> MaelstromNode<S> {
         self.outbox.push(json!({ "src": self.name, "dest": to, "body": body }));
     }
 
-    fn error(&mut self, to: &str, msg_id: &Json, code: u64, text: &str) {
+    fn reply_error(&mut self, to: &str, msg_id: &Json, code: u64, text: &str) {
         self.reply(to, msg_id, json!({ "type": "error", "code": code, "text": text }));
     }
 
@@ -176,20 +178,21 @@ impl<S: Service> MaelstromNode<S> {
             // A message between state machines; see `wire`.
             "internal" => {
                 let node = |json: &Json| json.as_u64().map(|node| NodeId(node as u32));
-                let inside = (node(&body["from"]), node(&body["to"]), wire::decode(&body["payload"]));
-                if let (Some(from), Some(to), Some(payload)) = inside {
+                let envelope =
+                    (node(&body["from"]), node(&body["to"]), wire::decode(&body["payload"]));
+                if let (Some(from), Some(to), Some(payload)) = envelope {
                     self.host.deliver(from, to, payload);
                 }
             }
             _ if self.nodes.is_empty() => {
-                self.error(&from, &msg_id, UNAVAILABLE, "not initialized");
+                self.reply_error(&from, &msg_id, UNAVAILABLE, "not initialized");
             }
             "read" | "write" | "cas" => self.handle_kv(&from, &msg_id, body),
             "txn" => self.handle_txn(&from, &msg_id, &body["txn"]),
             "move" => self.handle_move(&from, &msg_id, body),
             other => {
                 let text = format!("{other} is not supported");
-                self.error(&from, &msg_id, NOT_SUPPORTED, &text);
+                self.reply_error(&from, &msg_id, NOT_SUPPORTED, &text);
             }
         }
     }
@@ -201,14 +204,14 @@ impl<S: Service> MaelstromNode<S> {
         let count = self.nodes.len() as u32;
         if !(1..=MAX_NODES).contains(&count) {
             self.nodes.clear();
-            return self.error(
+            return self.reply_error(
                 from,
                 &body["msg_id"],
                 MALFORMED,
                 &format!("expected 1 to {MAX_NODES} nodes"),
             );
         }
-        for (node, config) in self.service.servers(self.node_index(), count) {
+        for (node, config) in self.service.server_configs(self.node_index(), count) {
             self.host.add(node, &config);
         }
         self.reply(from, &body["msg_id"].clone(), json!({ "type": "init_ok" }));
@@ -218,10 +221,10 @@ impl<S: Service> MaelstromNode<S> {
         let [Some(command_id), Some(shard), Some(group)] =
             [msg_id, &body["shard"], &body["group"]].map(Json::as_u64)
         else {
-            return self.error(from, msg_id, MALFORMED, "expected msg_id, shard and group");
+            return self.reply_error(from, msg_id, MALFORMED, "expected msg_id, shard and group");
         };
         let Some(request) = self.service.move_request(command_id, shard, group) else {
-            return self.error(from, msg_id, NOT_SUPPORTED, "move requires --shards");
+            return self.reply_error(from, msg_id, NOT_SUPPORTED, "move requires --shards");
         };
         self.move_subscriber = Some(from.to_owned());
         self.host.request(NodeId(MAX_NODES + self.node_index()), request);
@@ -232,7 +235,7 @@ impl<S: Service> MaelstromNode<S> {
         let Some(request) = S::request(ops).filter(|_| S::SUPPORTS_TXNS || pending.txn.is_none())
         else {
             let text = "transactions are not supported with --shards";
-            return self.error(&pending.client, &pending.msg_id, NOT_SUPPORTED, text);
+            return self.reply_error(&pending.client, &pending.msg_id, NOT_SUPPORTED, text);
         };
         let node = self.client(&pending.client);
         let id = self.host.request(node, request);
@@ -249,7 +252,7 @@ impl<S: Service> MaelstromNode<S> {
                 + self.clients.len() as u32 % CLIENT_ID_STRIDE,
         );
         if !self.host.contains(node) {
-            self.host.add(node, &self.service.client(self.nodes.len() as u32));
+            self.host.add(node, &self.service.client_config(self.nodes.len() as u32));
         }
         self.clients.insert(name.to_owned(), node);
         node
@@ -258,44 +261,44 @@ impl<S: Service> MaelstromNode<S> {
     fn handle_kv(&mut self, from: &str, msg_id: &Json, body: &Json) {
         let text = |json: &Json| Value::Text(json.to_string().into());
         let value = |name: &str| body.get(name).map(text);
-        let (verb, value, expected) = match body["type"].as_str() {
+        let (kind, value, expected) = match body["type"].as_str() {
             Some("read") => (OpKind::Get, None, None),
             Some("write") => (OpKind::Put, value("value"), None),
             _ => (OpKind::Cas, value("to"), value("from")),
         };
-        let is_complete = match verb {
+        let is_complete = match kind {
             OpKind::Get => true,
             OpKind::Put => value.is_some(),
             _ => value.is_some() && expected.is_some(),
         };
         let Some(key) = body.get("key").filter(|_| is_complete) else {
-            self.error(from, msg_id, MALFORMED, "missing key or value");
+            self.reply_error(from, msg_id, MALFORMED, "missing key or value");
             return;
         };
-        let cas = verb == OpKind::Cas;
+        let is_cas = kind == OpKind::Cas;
         let create = body["create_if_not_exists"].as_bool() == Some(true);
-        let op = Op { verb, key: Key::new(&key.to_string()), value, expected };
-        if cas && create {
-            self.error(from, msg_id, NOT_SUPPORTED, "create_if_not_exists is not supported");
+        let op = Op { kind, key: Key::new(&key.to_string()), value, expected };
+        if is_cas && create {
+            self.reply_error(from, msg_id, NOT_SUPPORTED, "create_if_not_exists is not supported");
             return;
         }
         self.submit(
             vec![op],
-            PendingRequest { client: from.to_owned(), msg_id: msg_id.clone(), cas, txn: None },
+            PendingRequest { client: from.to_owned(), msg_id: msg_id.clone(), is_cas, txn: None },
         );
     }
 
     fn handle_txn(&mut self, from: &str, msg_id: &Json, txn: &Json) {
         match txn::parse_ops(txn) {
             None => {
-                self.error(from, msg_id, MALFORMED, "expected a list of [f, key, value]");
+                self.reply_error(from, msg_id, MALFORMED, "expected a list of [f, key, value]");
             }
             Some(ops) if ops.is_empty() => {
                 self.reply(from, msg_id, json!({ "type": "txn_ok", "txn": [] }));
             }
             Some(ops) => {
                 let (client, msg_id, txn) = (from.to_owned(), msg_id.clone(), Some(txn.clone()));
-                self.submit(ops, PendingRequest { client, msg_id, cas: false, txn });
+                self.submit(ops, PendingRequest { client, msg_id, is_cas: false, txn });
             }
         }
     }
@@ -311,17 +314,16 @@ impl<S: Service> MaelstromNode<S> {
                     };
                     let Some(dest) = self.nodes.get(node_index as usize) else { continue };
                     let payload = wire::encode(&message);
-                    let body =
-                        json!({ "type": "internal", "from": from.0, "to": to.0, "payload": payload });
+                    let body = json!({ "type": "internal", "from": from.0, "to": to.0, "payload": payload });
                     self.outbox.push(json!({ "src": self.name, "dest": dest, "body": body }));
                 }
                 HostOutput::Reply { id, reply: Reply::Completed(outcome), op_outcomes } => {
                     self.complete(id, &outcome, &op_outcomes);
                 }
                 HostOutput::Reply { .. } => {}
-                HostOutput::Trace(note) => {
+                HostOutput::Trace(event) => {
                     let Some((to, (shard, config_number))) =
-                        self.move_subscriber.as_ref().zip(S::installed_shard(&note))
+                        self.move_subscriber.as_ref().zip(S::installed_shard(&event))
                     else {
                         continue;
                     };
@@ -339,7 +341,7 @@ impl<S: Service> MaelstromNode<S> {
     }
 
     fn complete(&mut self, id: RequestId, outcome: &Outcome, op_outcomes: &[Outcome]) {
-        let Some(PendingRequest { client, msg_id, cas, txn }) = self.pending.remove(&id) else {
+        let Some(PendingRequest { client, msg_id, is_cas, txn }) = self.pending.remove(&id) else {
             return;
         };
         if let Some(txn) = txn.filter(|_| !matches!(outcome, Outcome::Refused | Outcome::Unknown)) {
@@ -353,21 +355,26 @@ impl<S: Service> MaelstromNode<S> {
                 self.reply(&client, &msg_id, json!({ "type": "read_ok", "value": value }));
             }
             Outcome::Written(_) | Outcome::Committed => {
-                let kind = if cas { "cas_ok" } else { "write_ok" };
+                let kind = if is_cas { "cas_ok" } else { "write_ok" };
                 self.reply(&client, &msg_id, json!({ "type": kind }));
             }
             Outcome::Absent | Outcome::CasMismatch(Value::Tombstone) => {
-                self.error(&client, &msg_id, KEY_DOES_NOT_EXIST, "the key does not exist");
+                self.reply_error(&client, &msg_id, KEY_DOES_NOT_EXIST, "the key does not exist");
             }
             Outcome::CasMismatch(_) => {
-                self.error(&client, &msg_id, PRECONDITION_FAILED, "the current value does not match `from`");
+                self.reply_error(
+                    &client,
+                    &msg_id,
+                    PRECONDITION_FAILED,
+                    "the current value does not match `from`",
+                );
             }
             Outcome::Refused | Outcome::RolledBack => {
-                self.error(&client, &msg_id, UNAVAILABLE, "request rejected");
+                self.reply_error(&client, &msg_id, UNAVAILABLE, "request rejected");
             }
             // The operation may have taken effect.
             Outcome::Unknown | Outcome::Rows(_) => {
-                self.error(&client, &msg_id, TIMEOUT, "request timed out");
+                self.reply_error(&client, &msg_id, TIMEOUT, "request timed out");
             }
         }
     }

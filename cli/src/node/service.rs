@@ -40,16 +40,16 @@ pub(super) trait Service {
 
     const SUPPORTS_TXNS: bool = true;
 
-    /// The servers hosted by one of `count` processes.
-    fn servers(&self, node_index: u32, count: u32) -> Vec<(NodeId, Config<Self>)>;
+    /// The servers hosted by one of `node_count` processes.
+    fn server_configs(&self, node_index: u32, node_count: u32) -> Vec<(NodeId, Config<Self>)>;
 
-    fn client(&self, count: u32) -> Config<Self>;
+    fn client_config(&self, node_count: u32) -> Config<Self>;
 
     /// Builds an atomic request; `None` if the store cannot execute it.
     fn request(ops: Vec<Op>) -> Option<Request<Self>>;
 
     /// Builds a migration request for the local controller; `None` if the store is unsharded.
-    fn move_request(&self, _number: u64, _shard: u64, _group: u64) -> Option<Request<Self>> {
+    fn move_request(&self, _command_id: u64, _shard: u64, _group: u64) -> Option<Request<Self>> {
         None
     }
 
@@ -69,8 +69,12 @@ impl Service for Replicated {
     type TraceEvent = replicated::ReplicaEvent;
     type Process = replicated::Process;
 
-    fn servers(&self, node_index: u32, count: u32) -> Vec<(NodeId, replicated::Config)> {
-        let voters = (0..count).map(NodeId);
+    fn server_configs(
+        &self,
+        node_index: u32,
+        node_count: u32,
+    ) -> Vec<(NodeId, replicated::Config)> {
+        let voters = (0..node_count).map(NodeId);
         let raft_config = raft::Config {
             members: Rc::new(Membership::from_voters(voters.clone())),
             lease: (self.read_mode == ReadMode::Lease).then_some(Duration::millis(100)),
@@ -88,11 +92,13 @@ impl Service for Replicated {
         vec![(NodeId(node_index), replicated::Config::Replica(Rc::new(config)))]
     }
 
-    fn client(&self, count: u32) -> replicated::Config {
+    fn client_config(&self, node_count: u32) -> replicated::Config {
         use replicated::router::{ClientConfig, RouterConfig};
-        let start =
-            RouterConfig { replicas: (0..count).map(NodeId).collect(), read_mode: self.read_mode };
-        replicated::Config::Client(Rc::new(ClientConfig::new(CLIENT_TIMEOUTS, start)))
+        let router_config = RouterConfig {
+            replicas: (0..node_count).map(NodeId).collect(),
+            read_mode: self.read_mode,
+        };
+        replicated::Config::Client(Rc::new(ClientConfig::new(CLIENT_TIMEOUTS, router_config)))
     }
 
     fn request(ops: Vec<Op>) -> Option<replicated::Request> {
@@ -104,15 +110,15 @@ impl Service for Replicated {
 pub(super) struct Sharded(pub(super) Spec);
 
 impl Sharded {
-    fn layout(&self, count: u32) -> (Spec, ClusterLayout) {
+    fn layout(&self, node_count: u32) -> (Spec, ClusterLayout) {
         let mut spec = self.0;
-        spec.replicas = spec.replicas.min(count);
+        spec.replicas = spec.replicas.min(node_count);
         let controllers =
-            (0..spec.controllers.min(count)).map(|node_index| NodeId(MAX_NODES + node_index));
+            (0..spec.controllers.min(node_count)).map(|node_index| NodeId(MAX_NODES + node_index));
         (
             spec,
             spec.layout(
-                (0..count).map(NodeId).collect(),
+                (0..node_count).map(NodeId).collect(),
                 controllers.collect(),
                 &[],
                 FailureDomains::default(),
@@ -127,8 +133,8 @@ impl Service for Sharded {
 
     const SUPPORTS_TXNS: bool = false;
 
-    fn servers(&self, node_index: u32, count: u32) -> Vec<(NodeId, shards::Config)> {
-        let (spec, layout) = self.layout(count);
+    fn server_configs(&self, node_index: u32, node_count: u32) -> Vec<(NodeId, shards::Config)> {
+        let (spec, layout) = self.layout(node_count);
         let local = layout
             .machines
             .iter()
@@ -138,17 +144,18 @@ impl Service for Sharded {
         local.map(|node| (*node, shards::Config::Server(config(*node)))).collect()
     }
 
-    fn client(&self, count: u32) -> shards::Config {
+    fn client_config(&self, node_count: u32) -> shards::Config {
         use shards::router::{ClientConfig, RouterConfig};
-        let ClusterLayout { initial_config: first, controllers, .. } = self.layout(count).1;
-        let start = RouterConfig {
+        let ClusterLayout { initial_config: initial_config, controllers, .. } =
+            self.layout(node_count).1;
+        let router_config = RouterConfig {
             controllers,
-            initial_config: first,
+            initial_config: initial_config,
             breaker_threshold: None,
             read_staleness: None,
             txn_ppm: 0,
         };
-        shards::Config::Client(Rc::new(ClientConfig::new(CLIENT_TIMEOUTS, start)))
+        shards::Config::Client(Rc::new(ClientConfig::new(CLIENT_TIMEOUTS, router_config)))
     }
 
     /// Only single operations are supported, since multiple keys could span Raft groups.
@@ -156,16 +163,20 @@ impl Service for Sharded {
         <[Op; 1]>::try_from(ops).ok().map(|[op]| shards::Request::Execute(op))
     }
 
-    fn move_request(&self, number: u64, shard: u64, group: u64) -> Option<shards::Request> {
+    fn move_request(&self, command_id: u64, shard: u64, group: u64) -> Option<shards::Request> {
         let shard = ShardId((shard % u64::from(self.0.shards)) as u16);
         let group = GroupId((group % u64::from(self.0.groups)) as u32 + 1);
-        Some(shards::Request::Controller(number, Rc::new(ControllerCommand::Move(shard, group))))
+        Some(shards::Request::Controller {
+            id: command_id,
+            command: Rc::new(ControllerCommand::Move(shard, group)),
+        })
     }
 
-    fn installed_shard(note: &shards::ShardEvent) -> Option<(u16, u32)> {
-        let shards::ShardEvent::Applied { result: ApplyResult::Installed(it), .. } = note else {
+    fn installed_shard(event: &shards::ShardEvent) -> Option<(u16, u32)> {
+        let shards::ShardEvent::Applied { result: ApplyResult::Installed(installed), .. } = event
+        else {
             return None;
         };
-        Some((it.chunk.shard.0, it.chunk.epoch))
+        Some((installed.chunk.shard.0, installed.chunk.epoch))
     }
 }

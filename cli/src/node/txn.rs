@@ -12,14 +12,14 @@ use shardlab::storage::{Key, Value};
 pub(super) fn parse_ops(txn: &Json) -> Option<Vec<Op>> {
     let parse_op = |micro_op: &Json| {
         let [function, key, value] = micro_op.as_array()?.as_slice() else { return None };
-        let (verb, text) = match function.as_str()? {
+        let (kind, text) = match function.as_str()? {
             "r" => (OpKind::Get, None),
             "w" => (OpKind::Put, Some(value.to_string())),
             "append" => (OpKind::Append, Some(format!("{value},"))),
             _ => return None,
         };
         let value = text.map(|text| Value::Text(text.into()));
-        Some(Op { verb, key: Key::new(&key.to_string()), value, expected: None })
+        Some(Op { kind, key: Key::new(&key.to_string()), value, expected: None })
     };
     txn.as_array()?.iter().map(parse_op).collect()
 }

@@ -87,19 +87,19 @@ mod tests {
     }
 
     /// Truncated and padded encodings are rejected, and a huge varint at any offset does not panic.
-    fn survives_damage<M: Serialize + DeserializeOwned>(message: &M) {
+    fn assert_handles_corruption<M: Serialize + DeserializeOwned>(message: &M) {
         let bytes = postcard::to_allocvec(message).expect("a message serializes");
         let huge = postcard::to_allocvec(&u64::MAX).expect("a number serializes");
         let read = |parts: &[&[u8]]| decode::<M>(&STANDARD.encode(parts.concat()).into());
         assert!(read(&[&bytes, &[0]]).is_none());
-        for at in 0..bytes.len() {
-            assert!(read(&[&bytes[..at]]).is_none());
-            read(&[&bytes[..at], &huge, &bytes[at + 1..]]);
+        for offset in 0..bytes.len() {
+            assert!(read(&[&bytes[..offset]]).is_none());
+            read(&[&bytes[..offset], &huge, &bytes[offset + 1..]]);
         }
     }
 
     /// Round-trips every message of a simulation and returns the kinds seen.
-    fn kinds(store: &str, commands: &str) -> BTreeSet<&'static str> {
+    fn round_trip_messages(store: &str, commands: &str) -> BTreeSet<&'static str> {
         let (scenario, _) = parse(
             LABS,
             &format!(
@@ -109,24 +109,26 @@ mod tests {
         );
         let script = Script::new(scenario, Default::default(), Default::default());
         let mut timeline = Timeline::new(&script);
-        let (mut kinds, mut seen) = (BTreeSet::new(), 0);
+        let (mut kinds, mut next_unchecked_seq) = (BTreeSet::new(), 0);
         // Inspect in-flight messages, because the trace keeps only labels.
         while !timeline.extend(&script, 1) {
             let world = &timeline.frontier().world;
-            for (_, message) in world.in_flight().filter(|(flight, _)| flight.sent >= seen) {
+            for (_, message) in
+                world.in_flight().filter(|(envelope, _)| envelope.send_seq >= next_unchecked_seq)
+            {
                 if let Some(message) = message.get::<raft::Process>() {
                     assert_round_trip(message);
                     if kinds.insert(message.kind()) {
-                        survives_damage(message);
+                        assert_handles_corruption(message);
                     }
                 } else if let Some(message) = message.get::<shards::Process>() {
                     assert_round_trip(message);
                     if kinds.insert(message.kind()) {
-                        survives_damage(message);
+                        assert_handles_corruption(message);
                     }
                 }
             }
-            seen = world.seq();
+            next_unchecked_seq = world.seq();
         }
         kinds
     }
@@ -147,7 +149,7 @@ mod tests {
                 &["load report", "configuration"],
             ),
         ] {
-            let kinds = kinds(store, commands);
+            let kinds = round_trip_messages(store, commands);
             assert!(expected.iter().all(|it| kinds.contains(it)), "{store}: {kinds:?}");
         }
     }

@@ -78,9 +78,7 @@ pub fn place(args: &PlaceArgs) -> Result<bool, PlaceError> {
             });
         }
         if count > MAX_FILE_KEYS {
-            eprintln!(
-                "{name} has more than {MAX_FILE_KEYS} keys; ignoring the rest"
-            );
+            eprintln!("{name} has more than {MAX_FILE_KEYS} keys; ignoring the rest");
         }
         files.insert("keys".into(), bytes.into());
     }
@@ -92,7 +90,7 @@ pub fn place(args: &PlaceArgs) -> Result<bool, PlaceError> {
     for strategy in &args.strategies {
         match strategy.as_str() {
             "all" => strategies.extend(STRATEGIES.map(String::from)),
-            one => strategies.push(one.to_owned()),
+            name => strategies.push(name.to_owned()),
         }
     }
     let mut reports = Vec::new();
@@ -129,8 +127,8 @@ fn scenario_source(args: &PlaceArgs, strategy: &str) -> String {
     for number in 1..=args.add {
         let _ = writeln!(text, "at {number}ms join n{}", args.nodes + number);
     }
-    for (at, name) in (1..).zip(&args.remove) {
-        let _ = writeln!(text, "at {}ms leave {name}", args.add + at);
+    for (index, name) in (1..).zip(&args.remove) {
+        let _ = writeln!(text, "at {}ms leave {name}", args.add + index);
     }
     text
 }
@@ -142,30 +140,33 @@ fn analyze(
 ) -> Result<StrategyReport, PlaceError> {
     let text = scenario_source(args, strategy);
     let mut session = Session::open_with(LABS, &text, files.clone());
-    let problems: String = session
+    let diagnostics: String = session
         .diagnostics()
         .iter()
-        .map(|it| {
-            let span = (it.start as usize, it.end as usize);
-            let (file, message) = ("<options>", it.message.as_str());
-            SourceDiagnostic { file, text: &text, span, severity: "error", message }
-                .render()
+        .map(|diagnostic| {
+            let span = (diagnostic.start as usize, diagnostic.end as usize);
+            let (file, message) = ("<options>", diagnostic.message.as_str());
+            SourceDiagnostic { file, text: &text, span, severity: "error", message }.render()
         })
         .collect();
-    if !problems.is_empty() {
-        return Err(PlaceError::InvalidOptions { diagnostics: problems });
+    if !diagnostics.is_empty() {
+        return Err(PlaceError::InvalidOptions { diagnostics: diagnostics });
     }
     let unsupported = || PlaceError::UnsupportedStrategy(strategy.into());
-    let before = placement::views::analysis_view(session.site(0)).ok_or_else(unsupported)?;
+    let before =
+        placement::views::analysis_view(session.cluster_nodes(0)).ok_or_else(unsupported)?;
     while !session.compute(100_000) {}
     session.seek(session.end());
-    let after = placement::views::analysis_view(session.site(0)).ok_or_else(unsupported)?;
-    let row = placement::views::comparison_row(session.site(0)).ok_or_else(unsupported)?;
+    let after =
+        placement::views::analysis_view(session.cluster_nodes(0)).ok_or_else(unsupported)?;
+    let row = placement::views::comparison_row(session.cluster_nodes(0)).ok_or_else(unsupported)?;
     let lookup_ns = (0..5)
         .map(|_| {
             let started = Instant::now();
-            let (count, _) =
-                std::hint::black_box(placement::views::benchmark_lookups(session.site(0), LOOKUPS));
+            let (count, _) = std::hint::black_box(placement::views::benchmark_lookups(
+                session.cluster_nodes(0),
+                LOOKUPS,
+            ));
             started.elapsed().as_nanos() as f64 / count.max(1) as f64
         })
         .fold(f64::MAX, f64::min);
@@ -178,7 +179,7 @@ impl StrategyReport {
     }
 
     fn json(&self) -> Value {
-        let holdings = |view: &AnalysisView| -> BTreeMap<String, Value> {
+        let distribution = |view: &AnalysisView| -> BTreeMap<String, Value> {
             let nodes = view.nodes.iter().map(|node| {
                 let share = f64::from(node.share) / 1e6;
                 // `arc` is the node's fraction of the hash space.
@@ -186,13 +187,14 @@ impl StrategyReport {
             });
             nodes.collect()
         };
-        let cell =
-            |at: usize| self.row.cells.get(at).map_or(0.0, |cell| cell.millionths as f64 / 1e6);
+        let cell = |index: usize| {
+            self.row.cells.get(index).map_or(0.0, |cell| cell.millionths as f64 / 1e6)
+        };
         json!({
             "strategy": self.strategy,
             "keys": self.after.keys,
-            "before": holdings(&self.before),
-            "after": holdings(&self.after),
+            "before": distribution(&self.before),
+            "after": distribution(&self.after),
             "moved": self.moved_fraction(),
             "expected": self.after.total_expected as f64 / 1e6,
             // The maximum-to-mean ratio and the coefficient of variation of the load.
@@ -223,25 +225,25 @@ fn render_table(reports: &[StrategyReport]) -> String {
     ];
     let percent = |share: f64| format!("{:.1} %", share * 100.0);
     let mut rows: Vec<Vec<String>> = vec![headers.map(String::from).to_vec()];
-    for one in reports {
-        let expected = one.after.total_expected as f64 / 1e6;
+    for report in reports {
+        let expected = report.after.total_expected as f64 / 1e6;
         let mut row = vec![
-            one.strategy.clone(),
-            one.after.keys.to_string(),
-            percent(one.moved_fraction()),
+            report.strategy.clone(),
+            report.after.keys.to_string(),
+            percent(report.moved_fraction()),
             // Explicit assignment has no theoretical expectation.
             if expected > 0.0 { percent(expected) } else { String::from("–") },
         ];
-        row.extend(one.row.cells.iter().map(shardlab::session::metric_source::Number::format));
-        row.push(format!("{:.0} ns", one.lookup_ns));
+        row.extend(report.row.cells.iter().map(shardlab::session::metric_source::Number::format));
+        row.push(format!("{:.0} ns", report.lookup_ns));
         rows.push(row);
     }
     let widths: Vec<usize> = (0..headers.len())
-        .map(|at| rows.iter().map(|row| row[at].chars().count()).max().unwrap_or(0))
+        .map(|index| rows.iter().map(|row| row[index].chars().count()).max().unwrap_or(0))
         .collect();
     let mut text = String::new();
     for row in &rows {
-        let cells = row.iter().zip(&widths).enumerate().map(|(at, (cell, width))| match at {
+        let cells = row.iter().zip(&widths).enumerate().map(|(index, (cell, width))| match index {
             0 => format!("{cell:<width$}"),
             _ => format!("{cell:>width$}"),
         });

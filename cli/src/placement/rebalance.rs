@@ -30,7 +30,9 @@ pub enum RebalanceError {
     File(#[from] fs::FileError),
     #[error("line {line}")]
     Syntax { line: usize, source: SyntaxError },
-    #[error("expected at most {MAX_COST_BASED_REPLICAS} replicas when `shard` lines are used, found {0}")]
+    #[error(
+        "expected at most {MAX_COST_BASED_REPLICAS} replicas when `shard` lines are used, found {0}"
+    )]
     TooManyReplicas(usize),
 }
 
@@ -93,7 +95,7 @@ impl ClusterDescription {
             for (number, line) in (1..).zip(text.lines()) {
                 let tokens: Vec<&str> =
                     line.split('#').next().unwrap_or_default().split_whitespace().collect();
-                let read = match tokens.split_first() {
+                let parsed = match tokens.split_first() {
                     Some((&"group", rest)) if group_pass => cluster.parse_group(rest),
                     Some((&"shards", rest)) if !group_pass => {
                         rest.iter().try_for_each(|it| cluster.parse_shard_run(it))
@@ -102,7 +104,7 @@ impl ClusterDescription {
                     None | Some((&("group" | "shards" | "shard"), _)) => Ok(()),
                     Some((other, _)) => Err(SyntaxError::UnknownKeyword((*other).into())),
                 };
-                read.map_err(|source| RebalanceError::Syntax { line: number, source })?;
+                parsed.map_err(|source| RebalanceError::Syntax { line: number, source })?;
             }
         }
         if cluster.heterogeneous && cluster.replicas.len() > MAX_COST_BASED_REPLICAS {
@@ -130,10 +132,10 @@ impl ClusterDescription {
     }
 
     /// Reads `g1*6`.
-    fn parse_shard_run(&mut self, word: &str) -> Result<(), SyntaxError> {
-        let (name, count) = word.split_once('*').unwrap_or((word, "1"));
-        if word.parse::<u64>().is_ok() && self.groups.iter().all(|it| it.0 != word) {
-            return Err(SyntaxError::MissingOwner(word.into()));
+    fn parse_shard_run(&mut self, token: &str) -> Result<(), SyntaxError> {
+        let (name, count) = token.split_once('*').unwrap_or((token, "1"));
+        if token.parse::<u64>().is_ok() && self.groups.iter().all(|it| it.0 != token) {
+            return Err(SyntaxError::MissingOwner(token.into()));
         }
         let count: usize = parse_number(count)?;
         if self.replicas.len().saturating_add(count) > MAX_SHARDS {
@@ -195,8 +197,8 @@ impl ClusterDescription {
     }
 
     fn group_index(&mut self, name: &str) -> usize {
-        if let Some(at) = self.groups.iter().position(|(known, _)| known == name) {
-            return at;
+        if let Some(index) = self.groups.iter().position(|(known, _)| known == name) {
+            return index;
         }
         let known = self.removed_groups.iter().position(|known| known == name);
         self.groups.len()
@@ -219,20 +221,20 @@ impl ClusterDescription {
 pub fn render_plan(text: &str) -> Result<String, RebalanceError> {
     let cluster = ClusterDescription::parse(text)?;
     let after = cluster.new_owners();
-    let all = || cluster.replicas.iter().zip(&after);
+    let assignments = || cluster.replicas.iter().zip(&after);
     let mut output = String::new();
     let mut moves = 0;
-    for (replica, to) in all().filter(|(it, to)| it.host != **to || to.is_none()) {
+    for (replica, to) in assignments().filter(|(it, to)| it.host != **to || to.is_none()) {
         let (from, name) = (cluster.name(replica.host), cluster.name(*to));
-        let why = if to.is_none() { " (no eligible group)" } else { "" };
-        let _ = writeln!(output, "s{}: {from} -> {name}{why}", replica.shard);
+        let reason = if to.is_none() { " (no eligible group)" } else { "" };
+        let _ = writeln!(output, "s{}: {from} -> {name}{reason}", replica.shard);
         moves += usize::from(to.is_some());
     }
-    let what = if after.len() == cluster.shards as usize { "shards" } else { "replicas" };
-    let _ = writeln!(output, "{moves} of {} {what} move.", after.len());
+    let unit = if after.len() == cluster.shards as usize { "shards" } else { "replicas" };
+    let _ = writeln!(output, "{moves} of {} {unit} move.", after.len());
     for (group, (name, Host { capacity, .. })) in cluster.groups.iter().enumerate() {
         let (mut load_before, mut load_after) = (0, 0);
-        for (replica, to) in all() {
+        for (replica, to) in assignments() {
             load_before += u64::from(replica.host == Some(group)) * u64::from(replica.cost);
             load_after += u64::from(*to == Some(group)) * u64::from(replica.cost);
         }
@@ -256,12 +258,12 @@ pub fn run(args: &RebalanceArgs) -> Result<bool, RebalanceError> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::error::describe;
+    use crate::error::format_chain;
 
     #[test]
     fn moves_only_to_new_group() {
-        let output =
-            render_plan("group a\ngroup b\ngroup c # new\nshards a*5 b*4").expect("valid description");
+        let output = render_plan("group a\ngroup b\ngroup c # new\nshards a*5 b*4")
+            .expect("valid description");
         assert_eq!(output.lines().filter(|line| line.ends_with("-> c")).count(), 3);
         assert!(output.contains("3 of 9 shards move."), "{output}");
         assert!(output.contains("c (capacity 100 %): 0 before, 3 after"), "{output}");
@@ -271,15 +273,16 @@ mod tests {
     fn respects_costs_exclusions_and_zones() {
         let groups = "group a zone x\ngroup b zone x\ngroup c zone y\n";
         let output = |shards: &str| {
-            render_plan(&format!("{groups}{shards}")).unwrap_or_else(|error| describe(&error))
+            render_plan(&format!("{groups}{shards}")).unwrap_or_else(|error| format_chain(&error))
         };
         assert!(output("shard a b").starts_with("s0: a -> c\n1 of 2 replicas move."));
         assert!(output("shard a b not c").starts_with("0 of 2"));
+        assert!(output("shard a not a b c").starts_with("s0: a -> unassigned (no eligible group)"));
+        let replicated =
+            "group a\ngroup b\ngroup c\nshard a cost 2\nshard b a cost 3\nshard b a cost 2";
         assert!(
-            output("shard a not a b c").starts_with("s0: a -> unassigned (no eligible group)")
+            render_plan(replicated).is_ok_and(|output| output.contains("1 of 5 replicas move"))
         );
-        let twice = "group a\ngroup b\ngroup c\nshard a cost 2\nshard b a cost 3\nshard b a cost 2";
-        assert!(render_plan(twice).is_ok_and(|output| output.contains("1 of 5 replicas move")));
         let heavy = output("shard a cost 6 not b c\nshards a*12");
         assert_eq!(heavy.matches(", 6 after").count(), 3, "{heavy}");
         assert_eq!(output("shard a not d"), "line 4: unknown group `d`");
@@ -289,14 +292,20 @@ mod tests {
     fn reports_removed_groups_and_unassigned_shards() {
         let output = render_plan("group a\nshards a old -").expect("valid description");
         assert!(output.contains("s1: old -> a\ns2: unassigned -> a"), "{output}");
-        assert!(output.ends_with("old is not declared as a group and will be drained.\n"), "{output}");
         assert!(
-            describe(&render_plan("group a\nshards 10").expect_err("missing owner"))
+            output.ends_with("old is not declared as a group and will be drained.\n"),
+            "{output}"
+        );
+        assert!(
+            format_chain(&render_plan("group a\nshards 10").expect_err("missing owner"))
                 .contains("-*10")
         );
-        assert!(describe(&render_plan("shart a").expect_err("unknown keyword")).contains("line 1"));
         assert!(
-            describe(&render_plan("shards a*9999999").expect_err("too many shards")).contains("more than")
+            format_chain(&render_plan("shart a").expect_err("unknown keyword")).contains("line 1")
+        );
+        assert!(
+            format_chain(&render_plan("shards a*9999999").expect_err("too many shards"))
+                .contains("more than")
         );
     }
 }

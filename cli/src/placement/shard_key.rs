@@ -26,7 +26,7 @@ const CHUNK_BYTES: usize = 1 << 20;
 
 /// Arguments of `shardlab shard-key`.
 #[derive(Debug, Clone, clap::Args)]
-pub struct KeyArgs {
+pub struct ShardKeyArgs {
     /// CSV file with a header row, or `-` for standard input.
     file: PathBuf,
     /// Current number of nodes.
@@ -34,7 +34,7 @@ pub struct KeyArgs {
     nodes: u32,
     /// Number of nodes after resharding; one more by default.
     #[arg(long, alias = "then")]
-    then: Option<u32>,
+    target_nodes: Option<u32>,
     /// Query mix, such as `"tenant 70%, tenant + order 20%, created range 10%"`.
     #[arg(long)]
     queries: Option<String>,
@@ -47,73 +47,81 @@ pub struct KeyArgs {
 }
 
 /// Evaluates the candidate keys and prints them, best first.
-pub fn key(args: &KeyArgs) -> Result<bool, ShardKeyError> {
+pub fn recommend(args: &ShardKeyArgs) -> Result<bool, ShardKeyError> {
     let mut file = fs::open(&args.file)?;
     let (mut sample, mut chunk) = (None::<TableSample>, Vec::with_capacity(CHUNK_BYTES));
     loop {
         chunk.clear();
-        let read = (&mut file)
+        let bytes_read = (&mut file)
             .take(CHUNK_BYTES as u64)
             .read_to_end(&mut chunk)
             .map_err(fs::read_error(&args.file))?;
         let sample = sample.get_or_insert_with(|| TableSample::new(&chunk));
-        sample.read(&chunk, read == 0);
+        sample.read(&chunk, bytes_read == 0);
         if sample.pending_bytes() > CHUNK_BYTES {
             return Err(ShardKeyError::UnterminatedField(args.file.clone()));
         }
-        if read == 0 {
+        if bytes_read == 0 {
             break;
         }
     }
     let sample = sample.filter(|sample| sample.sampled_rows() > 0);
-    let empty = || ShardKeyError::EmptyTable(args.file.clone());
-    let sample = sample.ok_or_else(empty)?;
-    let (assumed, query_mix) = match &args.queries {
+    let empty_table_error = || ShardKeyError::EmptyTable(args.file.clone());
+    let sample = sample.ok_or_else(empty_table_error)?;
+    let (is_guessed, query_mix) = match &args.queries {
         Some(query_mix) => (false, query_mix.clone()),
-        None => (true, shard_key::guess_queries(&sample.names)),
+        None => (true, shard_key::guess_queries(&sample.column_names)),
     };
-    let queries = shard_key::parse_queries(&query_mix, &sample.names)
+    let queries = shard_key::parse_queries(&query_mix, &sample.column_names)
         .map_err(|reason| ShardKeyError::Queries { reason })?;
 
-    let then = args.then.unwrap_or(args.nodes + 1);
-    let workload =
-        ShardingRequirements { nodes: args.nodes, target_nodes: then, queries, guessed: assumed };
-    let columns = shard_key::candidates(sample.names.len(), &workload.queries, args.pairs);
-    let candidates: Vec<Candidate> =
-        columns.iter().filter_map(|one| shard_key::measure(&sample, one, &workload)).collect();
-    let advice = shard_key::advise(&candidates, &sample.names, &workload).ok_or_else(empty)?;
-    let named = |at: usize| shard_key::candidate_name(&candidates[at], &sample.names);
+    let target_nodes = args.target_nodes.unwrap_or(args.nodes + 1);
+    let workload = ShardingRequirements {
+        nodes: args.nodes,
+        target_nodes: target_nodes,
+        queries,
+        queries_guessed: is_guessed,
+    };
+    let columns = shard_key::candidates(sample.column_names.len(), &workload.queries, args.pairs);
+    let candidates: Vec<Candidate> = columns
+        .iter()
+        .filter_map(|key_columns| shard_key::measure(&sample, key_columns, &workload))
+        .collect();
+    let advice = shard_key::advise(&candidates, &sample.column_names, &workload)
+        .ok_or_else(empty_table_error)?;
+    let candidate_name =
+        |index: usize| shard_key::candidate_name(&candidates[index], &sample.column_names);
     if args.json {
-        let candidate = |at: &usize| {
-            let it = &candidates[*at];
+        let candidate_json = |index: &usize| {
+            let candidate = &candidates[*index];
             json!({
-                "key": named(*at),
-                "distinct": it.distinct,
+                "key": candidate_name(*index),
+                "distinct": candidate.distinct,
                 // The most common value and its fraction of the rows.
-                "top": it.top.0,
-                "top_share": it.top.1,
-                "balance": it.imbalance,
-                "asked": it.mean_fan_out,
-                "alone": it.single_node_share,
-                "busiest": it.peak_query_share,
-                "moved": it.moved,
-                "rises": it.is_monotonic,
-                "fault": shard_key::describe_flaw(it, &workload),
+                "top": candidate.top_value.0,
+                "top_share": candidate.top_value.1,
+                "balance": candidate.imbalance,
+                "asked": candidate.mean_fan_out,
+                "alone": candidate.single_node_share,
+                "busiest": candidate.peak_query_share,
+                "moved": candidate.moved_share,
+                "rises": candidate.is_monotonic,
+                "fault": shard_key::describe_flaw(candidate, &workload),
             })
         };
-        let all: Vec<_> = advice.ranking.iter().map(candidate).collect();
+        let ranked: Vec<_> = advice.ranking.iter().map(candidate_json).collect();
         println!(
             "{}",
             json!({
                 "rows": sample.total_rows,
                 "measured": sample.sampled_rows(),
                 "queries": query_mix,
-                "sound": advice.is_sound,
+                "sound": advice.is_acceptable,
                 "head": advice.headline,
                 "reasons": advice.reasons,
                 "steps": advice.steps,
                 "overturns": advice.caveats,
-                "candidates": all,
+                "candidates": ranked,
             })
         );
         return Ok(true);
@@ -122,7 +130,7 @@ pub fn key(args: &KeyArgs) -> Result<bool, ShardKeyError> {
     for sentence in advice.reasons.iter().chain(&advice.steps).chain(&advice.caveats) {
         println!("  {sentence}");
     }
-    let exact = match sample.is_complete() {
+    let sampling_note = match sample.is_complete() {
         true => format!("Analyzed all {} rows.", sample.total_rows),
         false => format!(
             "Analyzed a random sample of {} of {} rows (margin of error: 0.3 percentage points).",
@@ -130,23 +138,34 @@ pub fn key(args: &KeyArgs) -> Result<bool, ShardKeyError> {
             sample.total_rows
         ),
     };
-    println!("\n{exact} {}: {query_mix}.\n", if assumed { "Assumed queries" } else { "Queries" });
-    let header =
-        ["key", "distinct", "top value", "top frequency", "max/mean", "nodes/query", "peak node load", "moved"];
+    println!(
+        "\n{sampling_note} {}: {query_mix}.\n",
+        if is_guessed { "Assumed queries" } else { "Queries" }
+    );
+    let header = [
+        "key",
+        "distinct",
+        "top value",
+        "top frequency",
+        "max/mean",
+        "nodes/query",
+        "peak node load",
+        "moved",
+    ];
     let mut lines = vec![header.map(String::from).to_vec()];
-    lines.extend(advice.ranking.iter().map(|at| {
-        let it = &candidates[*at];
+    lines.extend(advice.ranking.iter().map(|index| {
+        let candidate = &candidates[*index];
         let mut line = vec![
-            named(*at),
-            it.distinct.to_string(),
-            it.top.0.clone(),
-            format!("{:.1} %", it.top.1 * 100.0),
-            format!("{:.2}", it.imbalance),
-            format!("{:.1}", it.mean_fan_out),
-            format!("{:.0} %", it.peak_query_share * 100.0),
-            format!("{:.0} %", it.moved * 100.0),
+            candidate_name(*index),
+            candidate.distinct.to_string(),
+            candidate.top_value.0.clone(),
+            format!("{:.1} %", candidate.top_value.1 * 100.0),
+            format!("{:.2}", candidate.imbalance),
+            format!("{:.1}", candidate.mean_fan_out),
+            format!("{:.0} %", candidate.peak_query_share * 100.0),
+            format!("{:.0} %", candidate.moved_share * 100.0),
         ];
-        line.extend(shard_key::describe_flaw(it, &workload));
+        line.extend(shard_key::describe_flaw(candidate, &workload));
         line
     }));
     print!("{}", format_table(&lines));

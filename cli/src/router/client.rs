@@ -51,9 +51,9 @@ struct Client {
     name: String,
     /// Incremented after an unknown outcome: as in Jepsen, the client continues as a new process.
     incarnation: u32,
-    next: Instant,
+    next_request_at: Instant,
     pending: Option<PendingRequest>,
-    count: u64,
+    last_msg_id: u64,
 }
 
 /// All clients and their history.
@@ -64,11 +64,11 @@ pub(super) struct Clients {
     rng: Rng,
     recorder: HistoryRecorder,
     logical_time: u32,
-    lines: Vec<String>,
+    history_lines: Vec<String>,
     /// Completions by type: ok, fail, info.
     counts: [u64; 3],
     /// Counter that makes every written value unique.
-    written: u64,
+    write_count: u64,
 }
 
 impl Clients {
@@ -77,9 +77,9 @@ impl Clients {
         let clients = (1..=count).map(|number| Client {
             name: format!("c{number}"),
             incarnation: 0,
-            next: now,
+            next_request_at: now,
             pending: None,
-            count: 0,
+            last_msg_id: 0,
         });
         Self {
             clients: clients.collect(),
@@ -88,14 +88,14 @@ impl Clients {
             rng: Rng::derive(seed, 2),
             recorder: HistoryRecorder::new(None),
             logical_time: 0,
-            lines: Vec::new(),
+            history_lines: Vec::new(),
             counts: [0; 3],
-            written: 0,
+            write_count: 0,
         }
     }
 
     /// Number of outstanding requests.
-    pub(super) fn waiting(&self) -> usize {
+    pub(super) fn pending_count(&self) -> usize {
         self.clients.iter().filter(|client| client.pending.is_some()).count()
     }
 
@@ -106,7 +106,7 @@ impl Clients {
     pub(super) fn next_deadline(&self) -> Option<Instant> {
         let next_deadline = |client: &Client| match client.pending {
             Some(request) => request.sent_at + REQUEST_TIMEOUT,
-            None => client.next,
+            None => client.next_request_at,
         };
         self.clients.iter().map(next_deadline).min()
     }
@@ -114,22 +114,23 @@ impl Clients {
     pub(super) fn issue_requests(&mut self, now: Instant) -> Vec<Json> {
         let mut messages = Vec::new();
         let interval = self.clients.len() as f64 / self.config.rate;
-        for at in 0..self.clients.len() {
-            if self.clients[at].pending.is_some() || self.clients[at].next > now {
+        for index in 0..self.clients.len() {
+            if self.clients[index].pending.is_some() || self.clients[index].next_request_at > now {
                 continue;
             }
             let jitter = 0.5 + self.rng.below(1_000) as f64 / 1_000.0;
-            self.clients[at].next = now + Duration::from_secs_f64((interval * jitter).min(3_600.0));
+            self.clients[index].next_request_at =
+                now + Duration::from_secs_f64((interval * jitter).min(3_600.0));
             messages.push(match self.config.workload {
-                Workload::LinKv => self.kv_request(at, now),
-                Workload::TxnListAppend => self.txn_request(at, now, "append"),
-                Workload::TxnRwRegister => self.txn_request(at, now, "w"),
+                Workload::LinKv => self.kv_request(index, now),
+                Workload::TxnListAppend => self.txn_request(index, now, "append"),
+                Workload::TxnRwRegister => self.txn_request(index, now, "w"),
             });
         }
         messages
     }
 
-    fn kv_request(&mut self, at: usize, now: Instant) -> Json {
+    fn kv_request(&mut self, index: usize, now: Instant) -> Json {
         let key = self.rng.below(u64::from(self.config.keys));
         let (kind, to, from) = match self.rng.below(10) {
             0..5 => ("read", 0, 0),
@@ -137,10 +138,14 @@ impl Clients {
             _ => ("cas", self.rng.below(5), self.rng.below(5)),
         };
         let node = self.nodes[self.rng.below(self.nodes.len() as u64) as usize].clone();
-        let client = &mut self.clients[at];
-        client.count += 1;
-        client.pending = Some(PendingRequest { msg_id: client.count, sent_at: now, is_read: kind == "read" });
-        let mut body = json!({ "type": kind, "msg_id": client.count, "key": key });
+        let client = &mut self.clients[index];
+        client.last_msg_id += 1;
+        client.pending = Some(PendingRequest {
+            msg_id: client.last_msg_id,
+            sent_at: now,
+            is_read: kind == "read",
+        });
+        let mut body = json!({ "type": kind, "msg_id": client.last_msg_id, "key": key });
         let intern =
             |recorder: &mut HistoryRecorder, value: u64| recorder.intern(&value.to_string());
         let input = match kind {
@@ -152,7 +157,10 @@ impl Clients {
             _ => {
                 body["to"] = json!(to);
                 body["from"] = json!(from);
-                Input::Cas(intern(&mut self.recorder, from), intern(&mut self.recorder, to))
+                Input::Cas {
+                    expected: intern(&mut self.recorder, from),
+                    new: intern(&mut self.recorder, to),
+                }
             }
         };
         let process = format!("{}.{}", client.name, client.incarnation);
@@ -167,21 +175,22 @@ impl Clients {
     }
 
     /// Generates a transaction of one to four operations.
-    fn txn_request(&mut self, at: usize, now: Instant, write: &str) -> Json {
-        let parts = (0..self.rng.between(1, 4)).map(|_| {
-            let key = self.written / WRITES_PER_KEY + self.rng.below(self.config.keys.into());
+    fn txn_request(&mut self, index: usize, now: Instant, write_function: &str) -> Json {
+        let micro_ops = (0..self.rng.between(1, 4)).map(|_| {
+            let key = self.write_count / WRITES_PER_KEY + self.rng.below(self.config.keys.into());
             if self.rng.bernoulli(TXN_READ_PPM) {
                 return json!(["r", key, null]);
             }
-            self.written += 1;
-            json!([write, key, self.written])
+            self.write_count += 1;
+            json!([write_function, key, self.write_count])
         });
-        let txn: Json = parts.collect();
+        let txn: Json = micro_ops.collect();
         let node = self.nodes[self.rng.below(self.nodes.len() as u64) as usize].clone();
-        let client = &mut self.clients[at];
-        client.count += 1;
-        client.pending = Some(PendingRequest { msg_id: client.count, sent_at: now, is_read: false });
-        let body = json!({ "type": "txn", "msg_id": client.count, "txn": txn });
+        let client = &mut self.clients[index];
+        client.last_msg_id += 1;
+        client.pending =
+            Some(PendingRequest { msg_id: client.last_msg_id, sent_at: now, is_read: false });
+        let body = json!({ "type": "txn", "msg_id": client.last_msg_id, "txn": txn });
         let (name, process) =
             (client.name.clone(), format!("{}.{}", client.name, client.incarnation));
         self.log_event(&process, "invoke", &body);
@@ -195,8 +204,8 @@ impl Clients {
     pub(super) fn handle_reply(&mut self, message: &Json) {
         let body = &message["body"];
         let to = message["dest"].as_str().unwrap_or_default();
-        let Some(at) = self.clients.iter().position(|client| client.name == to) else { return };
-        let Some(request) = self.clients[at].pending else { return };
+        let Some(index) = self.clients.iter().position(|client| client.name == to) else { return };
+        let Some(request) = self.clients[index].pending else { return };
         if body["in_reply_to"].as_u64() != Some(request.msg_id) {
             return;
         }
@@ -204,28 +213,31 @@ impl Clients {
             "read_ok" => Output::Found(self.recorder.intern(&body["value"].to_string())),
             "write_ok" | "cas_ok" | "txn_ok" => Output::Done,
             _ => match body["code"].as_u64() {
-                Some(KEY_DOES_NOT_EXIST) if request.is_read => Output::Found(shardlab::check::ABSENT),
+                Some(KEY_DOES_NOT_EXIST) if request.is_read => {
+                    Output::Found(shardlab::check::ABSENT)
+                }
                 // A failed compare-and-set still constrains the state.
                 Some(KEY_DOES_NOT_EXIST | PRECONDITION_FAILED) => Output::Mismatch,
                 Some(code) if DEFINITE_ERRORS.contains(&code) => Output::Failed,
                 _ => Output::Unknown,
             },
         };
-        self.complete(at, output, body);
+        self.complete(index, output, body);
     }
 
     /// Records timed-out requests as unknown.
     pub(super) fn expire_requests(&mut self, now: Instant) {
-        for at in 0..self.clients.len() {
-            let late = |since: Instant| now.saturating_duration_since(since) >= REQUEST_TIMEOUT;
-            if self.clients[at].pending.is_some_and(|request| late(request.sent_at)) {
-                self.complete(at, Output::Unknown, &json!({ "type": "timeout" }));
+        for index in 0..self.clients.len() {
+            let has_expired =
+                |sent_at: Instant| now.saturating_duration_since(sent_at) >= REQUEST_TIMEOUT;
+            if self.clients[index].pending.is_some_and(|request| has_expired(request.sent_at)) {
+                self.complete(index, Output::Unknown, &json!({ "type": "timeout" }));
             }
         }
     }
 
-    fn complete(&mut self, at: usize, output: Output, body: &Json) {
-        let client = &mut self.clients[at];
+    fn complete(&mut self, index: usize, output: Output, body: &Json) {
+        let client = &mut self.clients[index];
         client.pending = None;
         let process = format!("{}.{}", client.name, client.incarnation);
         if output == Output::Unknown {
@@ -253,12 +265,12 @@ impl Clients {
             // Elle's format.
             _ => json!({ "process": process, "type": kind, "value": body["txn"] }),
         };
-        self.lines.push(line.to_string());
+        self.history_lines.push(line.to_string());
     }
 
     /// The history as JSON lines.
-    pub(super) fn lines(&self) -> &[String] {
-        &self.lines
+    pub(super) fn history_lines(&self) -> &[String] {
+        &self.history_lines
     }
 
     pub(super) fn summary(&self) -> String {

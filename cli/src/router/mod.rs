@@ -40,7 +40,7 @@ pub enum RouterError {
 
 /// Arguments of `shardlab maelstrom`.
 #[derive(Debug, Clone, clap::Args)]
-pub struct RouteArgs {
+pub struct MaelstromArgs {
     /// Node executable; `shardlab node` by default.
     program: Option<PathBuf>,
     /// Arguments for the program.
@@ -59,26 +59,26 @@ pub struct RouteArgs {
     #[arg(long, default_value_t = 6, value_parser = clap::value_parser!(u32).range(1..=100))]
     clients: u32,
     /// Total operations per second.
-    #[arg(long, default_value_t = 100.0, value_parser = parse_amount)]
+    #[arg(long, default_value_t = 100.0, value_parser = parse_non_negative)]
     rate: f64,
     /// Number of keys.
     #[arg(long, default_value_t = 4, value_parser = clap::value_parser!(u32).range(1..=1000))]
     keys: u32,
     /// Duration in seconds.
-    #[arg(long, default_value_t = 10.0, value_parser = parse_amount)]
+    #[arg(long, default_value_t = 10.0, value_parser = parse_non_negative)]
     seconds: f64,
     /// Mean latency between nodes, in milliseconds.
-    #[arg(long, default_value_t = 5.0, value_parser = parse_amount)]
+    #[arg(long, default_value_t = 5.0, value_parser = parse_non_negative)]
     latency: f64,
     /// Percentage of messages between nodes to drop.
-    #[arg(long, default_value_t = 0.0, value_parser = parse_amount)]
+    #[arg(long, default_value_t = 0.0, value_parser = parse_non_negative)]
     loss: f64,
     /// Seconds between network partitions; 0 disables them.
-    #[arg(long, alias = "cuts", default_value_t = 4.0, value_parser = parse_amount)]
-    cuts: f64,
+    #[arg(long, alias = "cuts", default_value_t = 4.0, value_parser = parse_non_negative)]
+    partition_interval: f64,
     /// Seconds between shard moves, for nodes with `--shards`; 0 disables them.
-    #[arg(long, alias = "moves", default_value_t = 0.0, value_parser = parse_amount)]
-    moves: f64,
+    #[arg(long, alias = "moves", default_value_t = 0.0, value_parser = parse_non_negative)]
+    move_interval: f64,
     /// Random seed of the router and clients.
     #[arg(long, default_value_t = 1)]
     seed: u64,
@@ -115,8 +115,8 @@ impl Ord for InFlightMessage {
 /// The network between the processes.
 struct Network {
     rng: Rng,
-    latency: f64,
-    loss: f64,
+    mean_latency_ms: f64,
+    loss_percent: f64,
     /// One side of the current partition; empty when healed.
     partition: Vec<String>,
     in_flight: BinaryHeap<InFlightMessage>,
@@ -132,28 +132,28 @@ impl Network {
         self.sent += 1;
         let partitioned =
             between_nodes && self.partition.contains(&from) != self.partition.contains(&to);
-        let dropped = between_nodes && self.rng.bernoulli((self.loss * 10_000.0) as u32);
+        let dropped = between_nodes && self.rng.bernoulli((self.loss_percent * 10_000.0) as u32);
         if partitioned || dropped {
             self.lost += 1;
             return;
         }
         // Exponentially distributed latency, as in Maelstrom.
         let uniform = (self.rng.below(1 << 53) as f64 + 1.0) / (1_u64 << 53) as f64;
-        let wait = if between_nodes { -uniform.ln() * self.latency } else { 0.0 };
-        let due = Instant::now() + Duration::from_secs_f64(wait.min(10_000.0) / 1_000.0);
+        let delay_ms = if between_nodes { -uniform.ln() * self.mean_latency_ms } else { 0.0 };
+        let due = Instant::now() + Duration::from_secs_f64(delay_ms.min(10_000.0) / 1_000.0);
         self.in_flight.push(InFlightMessage { due, seq: self.sent, to, message });
     }
 }
 
 /// Returns whether the history is valid. An unknown verdict counts as a failure.
-pub fn route(args: &RouteArgs) -> Result<bool, RouterError> {
+pub fn run(args: &MaelstromArgs) -> Result<bool, RouterError> {
     let (sender, lines) = mpsc::channel();
     let mut nodes =
         NodeProcesses::start(args.program.as_deref(), &args.arguments, args.nodes, &sender)?;
     let mut network = Network {
         rng: Rng::derive(args.seed, 1),
-        latency: args.latency.max(0.0),
-        loss: args.loss.clamp(0.0, 100.0),
+        mean_latency_ms: args.latency.max(0.0),
+        loss_percent: args.loss.clamp(0.0, 100.0),
         partition: Vec::new(),
         in_flight: BinaryHeap::new(),
         sent: 0,
@@ -175,13 +175,14 @@ pub fn route(args: &RouteArgs) -> Result<bool, RouterError> {
     // Grace period for outstanding requests.
     let drain_deadline = end + Duration::from_secs(2);
     let bar = terminal::spinner("maelstrom");
-    let mut next_partition = Duration::from_secs_f64(args.cuts.max(0.0));
+    let mut next_partition = Duration::from_secs_f64(args.partition_interval.max(0.0));
     let (mut move_requests, mut moved) = (0, BTreeSet::new());
     loop {
         let now = Instant::now();
-        let is_due = args.moves > 0.0
-            && (now - start).as_secs_f64() > args.moves.max(0.01) * f64::from(move_requests + 1);
-        if is_due && now < end && nodes.all_ready() {
+        let is_move_due = args.move_interval > 0.0
+            && (now - start).as_secs_f64()
+                > args.move_interval.max(0.01) * f64::from(move_requests + 1);
+        if is_move_due && now < end && nodes.all_ready() {
             move_requests += 1;
             let [shard, group] = [(); 2].map(|()| network.rng.below(1 << 32));
             let body =
@@ -190,22 +191,22 @@ pub fn route(args: &RouteArgs) -> Result<bool, RouterError> {
                 .iter()
                 .for_each(|name| network.send(json!({ "src": "c0", "dest": name, "body": body })));
         }
-        if now >= drain_deadline || (now >= end && clients.waiting() == 0) {
+        if now >= drain_deadline || (now >= end && clients.pending_count() == 0) {
             break;
         }
-        if args.cuts > 0.0 && now - start >= next_partition {
-            next_partition += Duration::from_secs_f64(args.cuts / 2.0);
+        if args.partition_interval > 0.0 && now - start >= next_partition {
+            next_partition += Duration::from_secs_f64(args.partition_interval / 2.0);
             network.partition = match network.partition.is_empty() {
                 true => random_partition(&names, &mut network.rng),
                 false => Vec::new(),
             };
         }
-        while network.in_flight.peek().is_some_and(|flight| flight.due <= now) {
-            let Some(flight) = network.in_flight.pop() else { break };
-            if flight.to.starts_with('c') {
-                clients.handle_reply(&flight.message);
-            } else if !nodes.send(&flight.to, &flight.message) {
-                reply_node_not_found(&mut network, &flight);
+        while network.in_flight.peek().is_some_and(|envelope| envelope.due <= now) {
+            let Some(envelope) = network.in_flight.pop() else { break };
+            if envelope.to.starts_with('c') {
+                clients.handle_reply(&envelope.message);
+            } else if !nodes.send(&envelope.to, &envelope.message) {
+                reply_node_not_found(&mut network, &envelope);
             }
         }
         if now < end && nodes.all_ready() {
@@ -214,10 +215,10 @@ pub fn route(args: &RouteArgs) -> Result<bool, RouterError> {
             }
         }
         clients.expire_requests(now);
-        let flight = network.in_flight.peek().map(|flight| flight.due);
-        let until = [flight, clients.next_deadline()].into_iter().flatten().min();
-        let wait =
-            until.map_or(Duration::from_millis(10), |due| due.saturating_duration_since(now));
+        let envelope = network.in_flight.peek().map(|envelope| envelope.due);
+        let next_deadline = [envelope, clients.next_deadline()].into_iter().flatten().min();
+        let wait = next_deadline
+            .map_or(Duration::from_millis(10), |due| due.saturating_duration_since(now));
         match lines.recv_timeout(wait.clamp(Duration::from_micros(200), Duration::from_millis(10)))
         {
             Ok(NodeOutput::Message(message)) => {
@@ -230,7 +231,7 @@ pub fn route(args: &RouteArgs) -> Result<bool, RouterError> {
                     network.send(message);
                 }
             }
-            Ok(NodeOutput::Invalid(node, line)) => {
+            Ok(NodeOutput::Invalid { node, line }) => {
                 return Err(RouterError::InvalidMessage { node, line });
             }
             Ok(NodeOutput::Exited(node)) => return Err(RouterError::NodeExited(node)),
@@ -241,9 +242,9 @@ pub fn route(args: &RouteArgs) -> Result<bool, RouterError> {
     bar.finish_and_clear();
     drop(nodes);
     if let Some(path) = &args.history {
-        fs::write(path, clients.lines().join("\n") + "\n")?;
+        fs::write(path, clients.history_lines().join("\n") + "\n")?;
     }
-    if args.moves > 0.0 {
+    if args.move_interval > 0.0 {
         let hint = if moved.is_empty() {
             " (moves require `-- --shards N` and at least two groups)"
         } else {
@@ -253,12 +254,15 @@ pub fn route(args: &RouteArgs) -> Result<bool, RouterError> {
     }
     if args.workload == Workload::LinKv {
         // A migration test in which no shard moved fails.
-        return Ok(
-            check_linearizability(clients, &network)? && (args.moves <= 0.0 || !moved.is_empty())
-        );
+        return Ok(check_linearizability(clients, &network)?
+            && (args.move_interval <= 0.0 || !moved.is_empty()));
     }
-    let list = args.workload == Workload::TxnListAppend;
-    let report = check_history("history".to_owned(), clients.lines().join("\n").as_bytes(), list)?;
+    let is_list_append = args.workload == Workload::TxnListAppend;
+    let report = check_history(
+        "history".to_owned(),
+        clients.history_lines().join("\n").as_bytes(),
+        is_list_append,
+    )?;
     println!("{} transactions: {}", clients.completed(), clients.summary());
     println!("{} messages, {} dropped by loss or partitions", network.sent, network.lost);
     print!("{}", report.render(true));
@@ -268,20 +272,21 @@ pub fn route(args: &RouteArgs) -> Result<bool, RouterError> {
 /// A random proper subset of the nodes, non-empty if there are at least two.
 fn random_partition(names: &[String], rng: &mut Rng) -> Vec<String> {
     let count = 1 + rng.below((names.len() as u64 - 1).max(1)) as usize;
-    let mut all = names.to_vec();
+    let mut remaining = names.to_vec();
     let mut side = Vec::new();
-    while side.len() < count && all.len() > 1 {
-        side.push(all.swap_remove(rng.below(all.len() as u64) as usize));
+    while side.len() < count && remaining.len() > 1 {
+        side.push(remaining.swap_remove(rng.below(remaining.len() as u64) as usize));
     }
     side
 }
 
-fn reply_node_not_found(network: &mut Network, flight: &InFlightMessage) {
-const NODE_NOT_FOUND: u64 = 1;
-    let text = format!("node {} not found", flight.to);
-    let msg_id = &flight.message["body"]["msg_id"];
-    let body = json!({ "type": "error", "in_reply_to": msg_id, "code": NODE_NOT_FOUND, "text": text });
-    let reply = json!({ "src": flight.to, "dest": flight.message["src"], "body": body });
+fn reply_node_not_found(network: &mut Network, envelope: &InFlightMessage) {
+    const NODE_NOT_FOUND: u64 = 1;
+    let text = format!("node {} not found", envelope.to);
+    let msg_id = &envelope.message["body"]["msg_id"];
+    let body =
+        json!({ "type": "error", "in_reply_to": msg_id, "code": NODE_NOT_FOUND, "text": text });
+    let reply = json!({ "src": envelope.to, "dest": envelope.message["src"], "body": body });
     network.send(reply);
 }
 
@@ -300,9 +305,9 @@ fn check_linearizability(clients: Clients, network: &Network) -> Result<bool, Ro
 
 #[derive(Debug, thiserror::Error)]
 #[error("expected a number from 0 to 1000000")]
-struct InvalidAmount;
+struct InvalidNumber;
 
 /// Rejects values that `Duration::from_secs_f64` would panic on.
-fn parse_amount(text: &str) -> std::result::Result<f64, InvalidAmount> {
-    text.parse().ok().filter(|amount| (0.0..=1e6).contains(amount)).ok_or(InvalidAmount)
+fn parse_non_negative(text: &str) -> std::result::Result<f64, InvalidNumber> {
+    text.parse().ok().filter(|number| (0.0..=1e6).contains(number)).ok_or(InvalidNumber)
 }

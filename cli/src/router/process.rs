@@ -13,7 +13,10 @@ use super::RouterError;
 pub(super) enum NodeOutput {
     Message(Json),
     /// A line of output that is not JSON.
-    Invalid(String, String),
+    Invalid {
+        node: String,
+        line: String,
+    },
     /// The named node closed its standard output.
     Exited(String),
 }
@@ -29,7 +32,7 @@ impl NodeProcesses {
         program: Option<&Path>,
         arguments: &[String],
         count: u32,
-        lines: &Sender<NodeOutput>,
+        sender: &Sender<NodeOutput>,
     ) -> Result<Self, RouterError> {
         let current_exe = std::env::current_exe().map_err(RouterError::CurrentExe)?;
         let mut nodes = Self { processes: BTreeMap::new(), ready: BTreeSet::new() };
@@ -46,19 +49,19 @@ impl NodeProcesses {
             })?;
             let stdin = child.stdin.take().expect("stdin is piped");
             let stdout = child.stdout.take().expect("stdout is piped");
-            let (lines, reader) = (lines.clone(), name.clone());
+            let (sender, node_name) = (sender.clone(), name.clone());
             std::thread::spawn(move || {
                 for line in BufReader::new(stdout).lines().map_while(Result::ok) {
                     let output = match serde_json::from_str(&line) {
                         Ok(message) => NodeOutput::Message(message),
-                        Err(_) => NodeOutput::Invalid(reader.clone(), line),
+                        Err(_) => NodeOutput::Invalid { node: node_name.clone(), line },
                     };
-                    if lines.send(output).is_err() {
+                    if sender.send(output).is_err() {
                         return;
                     }
                 }
                 // The receiver is gone during shutdown.
-                let _ = lines.send(NodeOutput::Exited(reader));
+                let _ = sender.send(NodeOutput::Exited(node_name));
             });
             nodes.processes.insert(name, (child, stdin));
         }

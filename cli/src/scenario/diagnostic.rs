@@ -16,24 +16,25 @@ impl SourceDiagnostic<'_> {
     pub fn render(&self) -> String {
         let start = floor_char_boundary(self.text, self.span.0);
         let end = floor_char_boundary(self.text, self.span.1).max(start);
-        let line_start = self.text[..start].rfind('\n').map_or(0, |at| at + 1);
-        let line_end = self.text[start..].find('\n').map_or(self.text.len(), |at| start + at);
-        let number = self.text[..start].matches('\n').count() + 1;
+        let line_start = self.text[..start].rfind('\n').map_or(0, |offset| offset + 1);
+        let line_end =
+            self.text[start..].find('\n').map_or(self.text.len(), |offset| start + offset);
+        let line_number = self.text[..start].matches('\n').count() + 1;
         let line = &self.text[line_start..line_end];
         let column = self.text[line_start..start].chars().count();
         let width = self.text[start..end.min(line_end).max(start)].chars().count().max(1);
-        let margin = " ".repeat(number.to_string().len());
+        let margin = " ".repeat(line_number.to_string().len());
         let Self { file, severity, message, .. } = self;
         let carets = format!("{}{}", " ".repeat(column), "^".repeat(width));
         format!(
-            "{file}:{number}:{}: {severity}: {message}\n {number} | {line}\n {margin} | {carets}\n",
+            "{file}:{line_number}:{}: {severity}: {message}\n {line_number} | {line}\n {margin} | {carets}\n",
             column + 1
         )
     }
 }
 
 fn floor_char_boundary(text: &str, byte: usize) -> usize {
-    (0..=byte.min(text.len())).rev().find(|at| text.is_char_boundary(*at)).unwrap_or(0)
+    (0..=byte.min(text.len())).rev().find(|offset| text.is_char_boundary(*offset)).unwrap_or(0)
 }
 
 #[cfg(test)]
@@ -47,7 +48,8 @@ mod tests {
         let severity = "error";
         let diagnostic =
             SourceDiagnostic { file: "a.lab", text, span: (14, 18), severity, message };
-        let expected = format!("a.lab:2:7: error: {message}\n 2 | at 1s crsh n3\n   |       ^^^^\n");
+        let expected =
+            format!("a.lab:2:7: error: {message}\n 2 | at 1s crsh n3\n   |       ^^^^\n");
         assert_eq!(diagnostic.render(), expected);
     }
 
@@ -55,8 +57,7 @@ mod tests {
     fn clamps_span_to_char_boundaries() {
         let render = |span| {
             let (severity, message) = ("error", "m");
-            SourceDiagnostic { file: "a", text: "ä", span, severity, message }
-                .render()
+            SourceDiagnostic { file: "a", text: "ä", span, severity, message }.render()
         };
         assert!(render((2, 2)).contains("|  ^"));
         assert!(render((1, 9)).contains("| ^"));

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use shardlab::LABS;
 use shardlab::labs::transactions::Process;
-use shardlab::labs::transactions::fact::database;
+use shardlab::labs::transactions::inspect::database;
 use shardlab::labs::transactions::outcome::{InterleavingOutcome, OutcomeTally};
 use shardlab::scenario::{Interleavings, encode_link};
 use shardlab::session::Session;
@@ -21,7 +21,7 @@ pub struct InterleavingsArgs {
     /// Maximum number of interleavings; if there are more, a random sample is run.
     #[arg(long, alias = "most", default_value_t = 2_000)]
     #[arg(value_parser = clap::value_parser!(u64).range(1..))]
-    most: u64,
+    limit: u64,
     /// Print a link to one example of each outcome, using this playground URL.
     #[arg(long)]
     links: Option<String>,
@@ -31,42 +31,43 @@ pub struct InterleavingReport {
     /// Outcome counts per database, labeled with its name and isolation level.
     pub databases: Vec<(String, OutcomeTally)>,
     pub run_count: u64,
-    pub all: Interleavings,
+    pub interleavings: Interleavings,
 }
 
 impl InterleavingReport {
     #[must_use]
     pub fn is_sampled(&self) -> bool {
-        self.run_count < self.all.total()
+        self.run_count < self.interleavings.total()
     }
 }
 
 /// Runs all interleavings, or a random sample of `limit` if there are more.
 pub fn explore(text: &str, limit: u64) -> Result<InterleavingReport, ScenarioError> {
-    let all = Interleavings::of(LABS, text).ok_or(ScenarioError::NoInterleavings)?;
-    let run_count = all.total().min(limit);
-    let is_sampled = run_count < all.total();
+    let interleavings =
+        Interleavings::from_source(LABS, text).ok_or(ScenarioError::NoInterleavings)?;
+    let run_count = interleavings.total().min(limit);
+    let is_sampled = run_count < interleavings.total();
     let mut databases: Vec<(String, OutcomeTally)> = Vec::new();
     for number in 0..run_count {
-        let mut session = Session::open(LABS, &all.text(number, is_sampled));
+        let mut session = Session::open(LABS, &interleavings.text(number, is_sampled));
         while !session.compute(10_000) {}
         session.seek(session.end());
-        for (at, view) in session.views::<Process>().filter_map(database).enumerate() {
-            if databases.len() == at {
+        for (index, view) in session.views::<Process>().filter_map(database).enumerate() {
+            if databases.len() == index {
                 let (dbms, level) = view.isolation;
                 let name = [view.name.as_str(), dbms, level].join(" ").trim().to_owned();
                 databases.push((name, OutcomeTally::default()));
             }
-            databases[at].1.add(InterleavingOutcome::new(&view), number);
+            databases[index].1.add(InterleavingOutcome::new(&view), number);
         }
     }
-    Ok(InterleavingReport { databases, run_count, all })
+    Ok(InterleavingReport { databases, run_count, interleavings })
 }
 
 pub fn interleavings(args: &InterleavingsArgs) -> Result<bool, ScenarioError> {
-    let report = explore(&fs::read(&args.file)?, args.most)?;
+    let report = explore(&fs::read(&args.file)?, args.limit)?;
     let is_sampled = report.is_sampled();
-    match report.all.total() {
+    match report.interleavings.total() {
         total if !is_sampled => println!("Ran all {total} interleavings."),
         u64::MAX => println!("Ran a random sample of {} interleavings.", report.run_count),
         total => println!("Ran a random sample of {} of {total} interleavings.", report.run_count),
@@ -77,10 +78,10 @@ pub fn interleavings(args: &InterleavingsArgs) -> Result<bool, ScenarioError> {
             Vec::from([outcome.text(), count.to_string()])
         };
         print!("{}", format_table(&tally.entries.iter().map(line).collect::<Vec<_>>()));
-        for (outcome, _, first) in tally.entries.iter().filter(|_| args.links.is_some()) {
-            let text = report.all.text(*first, is_sampled);
-            let page = args.links.as_deref().unwrap_or_default();
-            println!("  {}: {page}#{}", outcome.text(), encode_link(&text));
+        for (outcome, _, example) in tally.entries.iter().filter(|_| args.links.is_some()) {
+            let text = report.interleavings.text(*example, is_sampled);
+            let base_url = args.links.as_deref().unwrap_or_default();
+            println!("  {}: {base_url}#{}", outcome.text(), encode_link(&text));
         }
     }
     Ok(true)
@@ -90,34 +91,40 @@ pub fn interleavings(args: &InterleavingsArgs) -> Result<bool, ScenarioError> {
 mod tests {
     use super::*;
 
-    const SKEW: &str = "database a: repeatable-read, x = 1, y = 1\ndatabase b: serializable, x = 1, y = 1\n\
+    const WRITE_SKEW: &str = "database a: repeatable-read, x = 1, y = 1\ndatabase b: serializable, x = 1, y = 1\n\
         t1: read x y\nt1: write x = 0\nt1: commit\nt2: read x y\nt2: write y = 0\nt2: commit\nend 8s\n";
 
     #[test]
     fn counts_outcome_of_every_interleaving() {
-        let report = explore(SKEW, 100).expect("two sessions");
+        let report = explore(WRITE_SKEW, 100).expect("two sessions");
         assert_eq!((report.run_count, report.is_sampled()), (20, false));
-        let outcomes = |at: usize| -> Vec<(String, u64)> {
-            report.databases[at]
+        let outcomes = |index: usize| -> Vec<(String, u64)> {
+            report.databases[index]
                 .1
                 .entries
                 .iter()
-                .map(|(it, count, _)| (it.text(), *count))
+                .map(|(outcome, count, _)| (outcome.text(), *count))
                 .collect()
         };
         // Only the two serial schedules avoid write skew.
         let serial = "all committed, serializable".to_owned();
         assert_eq!(outcomes(0), [("write skew on x, y".to_owned(), 18), (serial.clone(), 2)]);
-        let strict = outcomes(1);
-        assert!(strict.iter().all(|(text, _)| !text.contains("skew")), "{strict:?}");
-        assert_eq!(strict.iter().map(|(_, count)| count).sum::<u64>(), 20);
-        assert!(strict.contains(&(serial, 2)), "{strict:?}");
+        let serializable_outcomes = outcomes(1);
+        assert!(
+            serializable_outcomes.iter().all(|(text, _)| !text.contains("skew")),
+            "{serializable_outcomes:?}"
+        );
+        assert_eq!(serializable_outcomes.iter().map(|(_, count)| count).sum::<u64>(), 20);
+        assert!(serializable_outcomes.contains(&(serial, 2)), "{serializable_outcomes:?}");
     }
 
     #[test]
     fn samples_above_limit() {
-        let report = explore(SKEW, 7).expect("two sessions");
-        assert_eq!((report.run_count, report.is_sampled(), report.all.total()), (7, true, 20));
+        let report = explore(WRITE_SKEW, 7).expect("two sessions");
+        assert_eq!(
+            (report.run_count, report.is_sampled(), report.interleavings.total()),
+            (7, true, 20)
+        );
         assert!(explore("database x = 1\nt1: read x\n", 7).is_err());
     }
 }

@@ -5,22 +5,22 @@ use shardlab::session::{ReferenceEntry, ReferenceSection, search_reference};
 
 /// Entries that match all terms or, failing that, any term. A term may be a phrase.
 fn search(terms: &[String]) -> Vec<ReferenceSection> {
-    let all = search_reference(LABS, "");
+    let reference = search_reference(LABS, "");
     let hits_per_term: Vec<Vec<ReferenceSection>> =
-        terms.iter().map(|one| search_reference(LABS, one)).collect();
+        terms.iter().map(|term| search_reference(LABS, term)).collect();
     let matching = |min_terms: usize| -> Vec<ReferenceSection> {
-        let filtered = all.iter().map(|chapter| {
-            let is_match = |one: &&ReferenceEntry| {
-                let matched_terms = hits_per_term.iter().filter(|chapters| {
-                    let same = chapters.iter().filter(|it| it.title == chapter.title);
-                    same.flat_map(|it| &it.entries).any(|it| it == *one)
+        let filtered = reference.iter().map(|section| {
+            let is_match = |entry: &&ReferenceEntry| {
+                let matched_terms = hits_per_term.iter().filter(|sections| {
+                    let same_section = sections.iter().filter(|it| it.title == section.title);
+                    same_section.flat_map(|it| &it.entries).any(|it| it == *entry)
                 });
                 matched_terms.count() >= min_terms
             };
-            let entries = chapter.entries.iter().filter(is_match).cloned().collect();
-            ReferenceSection { title: chapter.title, entries }
+            let entries = section.entries.iter().filter(is_match).cloned().collect();
+            ReferenceSection { title: section.title, entries }
         });
-        filtered.filter(|chapter| !chapter.entries.is_empty()).collect()
+        filtered.filter(|section| !section.entries.is_empty()).collect()
     };
     let matching_all = matching(terms.len());
     if matching_all.is_empty() { matching(1) } else { matching_all }
@@ -28,42 +28,55 @@ fn search(terms: &[String]) -> Vec<ReferenceSection> {
 
 /// Returns whether anything matched.
 pub fn print_keywords(terms: &[String]) -> bool {
-    let chapters = search(terms);
-    for chapter in &chapters {
-        println!("{}", chapter.title);
-        for one in &chapter.entries {
-            println!("  {:<18} {}\n  {:<18} {}", one.keyword, one.description, "", one.line);
+    let sections = search(terms);
+    for section in &sections {
+        println!("{}", section.title);
+        for entry in &section.entries {
+            println!(
+                "  {:<18} {}\n  {:<18} {}",
+                entry.keyword, entry.description, "", entry.example
+            );
         }
         println!();
     }
-    if chapters.is_empty() {
+    if sections.is_empty() {
         println!("No keyword matches {:?}.", terms.join(" "));
     }
-    !chapters.is_empty()
+    !sections.is_empty()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn all(terms: &[&str]) -> Vec<&'static str> {
-        let terms: Vec<String> = terms.iter().map(|one| (*one).to_owned()).collect();
-        search(&terms).into_iter().flat_map(|section| section.entries).map(|one| one.keyword).collect()
+    fn matching_keywords(terms: &[&str]) -> Vec<&'static str> {
+        let terms: Vec<String> = terms.iter().map(|term| (*term).to_owned()).collect();
+        search(&terms)
+            .into_iter()
+            .flat_map(|section| section.entries)
+            .map(|entry| entry.keyword)
+            .collect()
     }
 
     #[test]
     fn matches_all_terms_then_falls_back_to_any() {
         assert_eq!(
-            all(&[]).len(),
-            search_reference(LABS, "").iter().map(|one| one.entries.len()).sum::<usize>()
+            matching_keywords(&[]).len(),
+            search_reference(LABS, "").iter().map(|section| section.entries.len()).sum::<usize>()
         );
-        let both = all(&["disk", "full"]);
-        assert!(both.contains(&"full") && !both.contains(&"crash"), "{both:?}");
-        assert!(both.len() < all(&["disk"]).len());
+        let matching_both = matching_keywords(&["disk", "full"]);
+        assert!(
+            matching_both.contains(&"full") && !matching_both.contains(&"crash"),
+            "{matching_both:?}"
+        );
+        assert!(matching_both.len() < matching_keywords(&["disk"]).len());
         // No entry matches both terms.
-        let each = all(&["busy", "majority-durable"]);
-        assert!(each.contains(&"busy") && each.contains(&"majority-durable"), "{each:?}");
-        assert_eq!(all(&["names the current leader"]), ["crash"]);
-        assert!(all(&["no such word at all"]).is_empty());
+        let matching_either = matching_keywords(&["busy", "majority-durable"]);
+        assert!(
+            matching_either.contains(&"busy") && matching_either.contains(&"majority-durable"),
+            "{matching_either:?}"
+        );
+        assert_eq!(matching_keywords(&["names the current leader"]), ["crash"]);
+        assert!(matching_keywords(&["no such word at all"]).is_empty());
     }
 }

@@ -25,19 +25,19 @@ pub struct LinkArgs {
     file: Option<PathBuf>,
     /// Playground URL to prefix the link with.
     #[arg(long, alias = "page", default_value = "")]
-    page: String,
+    base_url: String,
     /// Decode this URL or URL fragment and print its scenario.
     #[arg(long, alias = "read", conflicts_with = "file", required_unless_present = "file")]
-    read: Option<String>,
+    decode: Option<String>,
 }
 
 pub fn link(args: &LinkArgs) -> Result<bool, LinkError> {
-    if let Some(url) = &args.read {
+    if let Some(url) = &args.decode {
         print!("{}", decode_url(url)?);
         return Ok(true);
     }
     let text = fs::read(args.file.as_deref().unwrap_or(Path::new("-")))?;
-    println!("{}#{}", args.page, encode(&text)?);
+    println!("{}#{}", args.base_url, encode(&text)?);
     Ok(true)
 }
 
@@ -59,7 +59,7 @@ fn decode_url(url: &str) -> Result<String, LinkError> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::error::describe;
+    use crate::error::format_chain;
 
     #[test]
     fn scenario_round_trips_through_url() {
@@ -77,7 +77,7 @@ mod tests {
         let longest = "#".repeat(MAX_SOURCE_BYTES);
         let link = encode(&longest).unwrap();
         assert_eq!(decode_url(&link).unwrap(), longest);
-        let message = describe(&encode(&(longest + "#")).unwrap_err());
+        let message = format_chain(&encode(&(longest + "#")).unwrap_err());
         assert!(message.contains(&format!("at most {MAX_SOURCE_BYTES}")), "{message}");
     }
 }

@@ -29,7 +29,7 @@ pub fn open(file: &str, text: &str) -> Result<Session, ScenarioError> {
     match session.missing_columns().first() {
         Some((name, column)) => Err(ScenarioError::EmptyColumn {
             file: file.into(),
-            keys: name.clone(),
+            key_file: name.clone(),
             column: column.clone(),
         }),
         None => Ok(session),
@@ -39,7 +39,7 @@ pub fn open(file: &str, text: &str) -> Result<Session, ScenarioError> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::error::describe;
+    use crate::error::format_chain;
 
     #[test]
     fn missing_column_is_an_error() {
@@ -48,7 +48,9 @@ mod tests {
             format!("place jump, 4 nodes\nload file \"Cargo.toml\" column \"{column}\"\n")
         };
         assert!(open(path, &text("1")).is_ok());
-        let message = describe(&open(path, &text("nope")).map(drop).expect_err("the column does not exist"));
+        let message = format_chain(
+            &open(path, &text("nope")).map(drop).expect_err("the column does not exist"),
+        );
         assert!(message.contains("no keys in column `nope`"), "{message}");
     }
 }

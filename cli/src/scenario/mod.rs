@@ -22,8 +22,8 @@ pub enum ScenarioError {
     NoCluster { file: String },
     #[error("{file}: cannot load keys")]
     KeyFile { file: String, source: fs::FileError },
-    #[error("{file}: {keys} has no keys in column `{column}`")]
-    EmptyColumn { file: String, keys: String, column: String },
+    #[error("{file}: {key_file} has no keys in column `{column}`")]
+    EmptyColumn { file: String, key_file: String, column: String },
     #[error("expected a valid scenario with at least two sessions whose steps have no `at` time")]
     NoInterleavings,
 }

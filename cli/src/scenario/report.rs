@@ -34,12 +34,12 @@ pub struct RunReport {
     /// Faults and captions, sorted by time in microseconds.
     pub timeline: Vec<(u64, String)>,
     /// Rendered non-fatal diagnostics.
-    pub hints: String,
+    pub rendered_warnings: String,
     /// Static diagnostics, followed by run-time ones: ineffective statements and rejected or
     /// pending commands.
-    pub remarks: Vec<Diagnostic>,
+    pub warnings: Vec<Diagnostic>,
     /// Length of the static prefix of `warnings`.
-    static_remarks: usize,
+    static_warning_count: usize,
     /// Wall-clock time.
     pub elapsed: Duration,
 }
@@ -47,9 +47,9 @@ pub struct RunReport {
 /// Opens a session, failing with rendered diagnostics if the scenario has errors.
 pub fn open_validated(file: &str, text: &str) -> Result<Session, ScenarioError> {
     let session = open(file, text)?;
-    let problems = render_diagnostics(file, text, &session, false);
-    if !problems.is_empty() {
-        return Err(ScenarioError::Invalid { diagnostics: problems });
+    let errors = render_diagnostics(file, text, &session, false);
+    if !errors.is_empty() {
+        return Err(ScenarioError::Invalid { diagnostics: errors });
     }
     // An empty scenario would pass vacuously.
     if session.scenario().cluster_names().next().is_none() && session.tables().is_empty() {
@@ -63,9 +63,9 @@ pub fn run_scenario(file: &str, text: &str) -> Result<RunReport, ScenarioError> 
     let started = Instant::now();
     let mut session = open_validated(file, text)?;
     session.run_to_end();
-    let mut remarks = session.diagnostics();
-    let static_remarks = remarks.len();
-    remarks.extend(session.runtime_warnings());
+    let mut warnings = session.diagnostics();
+    let static_warning_count = warnings.len();
+    warnings.extend(session.runtime_warnings());
     Ok(RunReport {
         title: session.title(),
         seed: session.scenario().seed,
@@ -80,9 +80,9 @@ pub fn run_scenario(file: &str, text: &str) -> Result<RunReport, ScenarioError> 
         verdicts: session.verdicts(),
         metrics: session.final_metrics(),
         timeline: timeline(&session),
-        hints: render_diagnostics(file, text, &session, true),
-        remarks,
-        static_remarks,
+        rendered_warnings: render_diagnostics(file, text, &session, true),
+        warnings,
+        static_warning_count,
         elapsed: started.elapsed(),
     })
 }
@@ -91,16 +91,16 @@ pub fn run_scenario(file: &str, text: &str) -> Result<RunReport, ScenarioError> 
 #[must_use]
 pub fn format_table(lines: &[Vec<String>]) -> String {
     let columns = lines.iter().map(Vec::len).max().unwrap_or_default();
-    let width = |at: usize| {
-        let cells = lines.iter().filter_map(|line| line.get(at));
+    let width = |index: usize| {
+        let cells = lines.iter().filter_map(|line| line.get(index));
         cells.map(|cell| cell.chars().count()).max().unwrap_or_default()
     };
     let widths: Vec<usize> = (0..columns).map(width).collect();
     let mut text = String::new();
     for line in lines {
         let mut row = String::from(" ");
-        for (at, (cell, width)) in line.iter().zip(&widths).enumerate() {
-            let _ = match at {
+        for (index, (cell, width)) in line.iter().zip(&widths).enumerate() {
+            let _ = match index {
                 0 => write!(row, " {cell:<width$}"),
                 _ => write!(row, "  {cell:>width$}"),
             };
@@ -116,49 +116,52 @@ impl RunReport {
         if original.lines().count() == seeded.lines().count() {
             return;
         }
-        let same = original.lines().zip(seeded.lines()).take_while(|(one, other)| one == other);
-        let added = same.count() as u32 + 1;
-        for remark in self.remarks.iter_mut().filter(|remark| remark.line > added) {
-            remark.line -= 1;
+        let common_prefix = original
+            .lines()
+            .zip(seeded.lines())
+            .take_while(|(original_line, seeded_line)| original_line == seeded_line);
+        let inserted_line = common_prefix.count() as u32 + 1;
+        for warning in self.warnings.iter_mut().filter(|warning| warning.line > inserted_line) {
+            warning.line -= 1;
         }
     }
 
     /// One row per metric and one column per cluster.
-    fn metrics_table(&self, all: bool) -> String {
+    fn metrics_table(&self, include_zeros: bool) -> String {
         let (mut columns, mut rows): (Vec<&str>, Vec<(&str, Cells<'_>)>) = Default::default();
         let mut hidden = 0;
         for metric in &self.metrics {
-            let (word, cluster) = metric.name.split_once('(').unwrap_or((&metric.name, ""));
+            let (metric_name, cluster) = metric.name.split_once('(').unwrap_or((&metric.name, ""));
             let cluster = cluster.trim_end_matches(')');
             let column = columns.iter().position(|known| *known == cluster).unwrap_or_else(|| {
                 columns.push(cluster);
                 columns.len() - 1
             });
-            match rows.iter_mut().find(|(known, _)| *known == word) {
+            match rows.iter_mut().find(|(known, _)| *known == metric_name) {
                 Some((_, cells)) => cells.push((column, &metric.formatted)),
-                None => rows.push((word, vec![(column, &metric.formatted)])),
+                None => rows.push((metric_name, vec![(column, &metric.formatted)])),
             }
         }
-        let is_zero = |word: &str| {
-            let same = |name: &str| name.split('(').next() == Some(word);
-            self.metrics.iter().filter(|it| same(&it.name)).all(|it| it.value == 0)
+        let is_zero = |metric_name: &str| {
+            let has_name = |name: &str| name.split('(').next() == Some(metric_name);
+            self.metrics.iter().filter(|it| has_name(&it.name)).all(|it| it.value == 0)
         };
-        rows.retain(|(word, _)| {
-            let keep = all || !is_zero(word);
+        rows.retain(|(metric_name, _)| {
+            let keep = include_zeros || !is_zero(metric_name);
             hidden += usize::from(!keep);
             keep
         });
         let cell = |cells: &Cells<'_>, column: usize| -> String {
-            let found = cells.iter().find(|(at, _)| *at == column);
-            found.map_or_else(String::new, |(_, shown)| (*shown).to_owned())
+            let found = cells.iter().find(|(index, _)| *index == column);
+            found.map_or_else(String::new, |(_, formatted)| (*formatted).to_owned())
         };
         let mut lines: Vec<Vec<String>> = Vec::new();
         if columns.iter().any(|name| !name.is_empty()) {
             lines.push([""].iter().chain(&columns).map(|name| (*name).to_owned()).collect());
         }
-        lines.extend(rows.iter().map(|(word, cells)| {
-            let values = (0..columns.len()).map(|at| cell(cells, at));
-            std::iter::once((*word).to_owned()).chain(values).collect()
+        lines.extend(rows.iter().map(|(metric_name, cells)| {
+            let values = (0..columns.len()).map(|index| cell(cells, index));
+            std::iter::once((*metric_name).to_owned()).chain(values).collect()
         }));
         let mut text = format_table(&lines);
         if hidden > 0 {
@@ -169,44 +172,45 @@ impl RunReport {
 
     /// Formats the verdicts, warnings, timeline and metrics for a terminal.
     #[must_use]
-    pub fn render(&self, all: bool) -> String {
+    pub fn render(&self, include_zeros: bool) -> String {
         let mut text = format!("{}\n", self.title);
         if let Some(message) = &self.truncated {
             let _ = writeln!(text, "  TRUNCATED  {message}");
         }
         for (verdict, untested) in self.verdicts.iter().zip(&self.untested) {
-            let word = match outcome(verdict) {
-            // The scenario expected a violation, and the checker found one.
-                HOLDS if verdict.outcome() == shardlab::session::Outcome::Caught => {
+            let status = match outcome(verdict) {
+                // The scenario expected a violation, and the checker found one.
+                HOLDS if verdict.outcome() == shardlab::session::Outcome::ExpectedViolation => {
                     "caught".to_owned()
                 }
                 HOLDS => HOLDS.to_owned(),
                 other => other.to_uppercase(),
             };
             let Verdict { text: expectation, measured, .. } = verdict;
-            let _ = writeln!(text, "  {word}  {expectation}  ({measured})");
+            let _ = writeln!(text, "  {status}  {expectation}  ({measured})");
             if verdict.holds != Some(true) {
                 let _ = writeln!(text, "         {}", verdict.reason);
             } else if !untested.is_empty() {
                 let parts: Vec<String> = untested
                     .iter()
-                    .map(|(invariant, why)| format!("{invariant} ({why})"))
+                    .map(|(invariant, reason)| format!("{invariant} ({reason})"))
                     .collect();
                 let _ = writeln!(text, "         not exercised: {}", parts.join(", "));
             }
         }
-        for Diagnostic { line, message, .. } in &self.remarks[self.static_remarks..] {
+        for Diagnostic { line, message, .. } in &self.warnings[self.static_warning_count..] {
             let _ = writeln!(text, "  WARNING line {line}: {message}");
         }
-        for (at, message) in self.timeline.iter().take(MAX_TIMELINE_ENTRIES) {
-            let _ = writeln!(text, "  {:>9.3} s  {message}", *at as f64 / 1e6);
+        for (time_us, message) in self.timeline.iter().take(MAX_TIMELINE_ENTRIES) {
+            let _ = writeln!(text, "  {:>9.3} s  {message}", *time_us as f64 / 1e6);
         }
         if let more @ 1.. = self.timeline.len().saturating_sub(MAX_TIMELINE_ENTRIES) {
             let _ = writeln!(text, "             and {more} more; --trace FILE writes all events");
         }
-        text += &self.metrics_table(all);
+        text += &self.metrics_table(include_zeros);
         let seconds = self.end_us as f64 / 1e6;
-        let (events, hash, elapsed) = (self.events, self.hash, terminal::duration(self.elapsed));
+        let (events, hash, elapsed) =
+            (self.events, self.hash, terminal::format_duration(self.elapsed));
         let _ = writeln!(
             text,
             "  seed {}, {events} events, {seconds} s simulated, {elapsed} elapsed; trace \
@@ -218,22 +222,22 @@ impl RunReport {
 
     #[must_use]
     pub fn json(&self) -> Value {
-        let verdict = |(it, untested): (&Verdict, &Vec<(&'static str, &'static str)>)| {
+        let verdict = |(verdict, untested): (&Verdict, &Vec<(&'static str, &'static str)>)| {
             let untested: Vec<&str> = untested.iter().map(|(invariant, _)| *invariant).collect();
             json!({
-                "text": it.text,
-                "holds": it.holds,
-                "outcome": outcome(it),
-                "measured": it.measured,
-                "reason": it.reason,
-                "evidence": it.evidence,
+                "text": verdict.text,
+                "holds": verdict.holds,
+                "outcome": outcome(verdict),
+                "measured": verdict.measured,
+                "reason": verdict.reason,
+                "evidence": verdict.evidence,
                 "untried": untested,
             })
         };
         // Metric values are stored in millionths.
         let metric = |it: &MetricView| (it.name.clone(), json!(it.value as f64 / 1e6));
-        let remark = |it: &Diagnostic| json!({ "line": it.line, "message": it.message });
-        let shown = |it: &MetricView| (it.name.clone(), json!(it.formatted));
+        let warning = |it: &Diagnostic| json!({ "line": it.line, "message": it.message });
+        let formatted = |it: &MetricView| (it.name.clone(), json!(it.formatted));
         json!({
             "title": self.title,
             "seed": self.seed,
@@ -243,9 +247,9 @@ impl RunReport {
             "events": self.events,
             "end_us": self.end_us,
             "verdicts": self.verdicts.iter().zip(&self.untested).map(verdict).collect::<Vec<_>>(),
-            "remarks": self.remarks.iter().map(remark).collect::<Vec<_>>(),
+            "remarks": self.warnings.iter().map(warning).collect::<Vec<_>>(),
             "metrics": self.metrics.iter().map(metric).collect::<serde_json::Map<_, _>>(),
-            "shown": self.metrics.iter().map(shown).collect::<serde_json::Map<_, _>>(),
+            "shown": self.metrics.iter().map(formatted).collect::<serde_json::Map<_, _>>(),
         })
     }
 }
@@ -256,16 +260,16 @@ fn timeline(session: &Session) -> Vec<(u64, String)> {
     let lanes = session.lanes();
     let captions = lanes.captions.into_iter().map(|mark| (mark.at.0, format!("\"{}\"", mark.text)));
     let faults = lanes.faults.into_iter().map(|mark| (mark.at.0, mark.text));
-    let mut all: Vec<_> = faults.chain(captions).collect();
-    all.sort_by_key(|(at, _)| *at);
-    all
+    let mut entries: Vec<_> = faults.chain(captions).collect();
+    entries.sort_by_key(|(time_us, _)| *time_us);
+    entries
 }
 
 #[must_use]
 pub fn outcome(verdict: &Verdict) -> &'static str {
     match verdict.holds {
         _ if verdict.is_untested() => UNTESTED,
-        _ if verdict.is_undecided() => OPEN,
+        _ if verdict.is_undecided() => UNDECIDED,
         Some(true) => HOLDS,
         Some(false) | None => FAILS,
     }
@@ -276,19 +280,23 @@ pub const HOLDS: &str = "holds";
 pub const FAILS: &str = "fails";
 
 /// The expectation is undecided.
-pub const OPEN: &str = "open";
+pub const UNDECIDED: &str = "open";
 
 /// The run never exercised the invariant.
 pub const UNTESTED: &str = "untested";
 
 /// Renders the warnings if `warnings` is set, and otherwise the errors.
-fn render_diagnostics(file: &str, text: &str, session: &Session, hints: bool) -> String {
-    let severity = if hints { "warning" } else { "error" };
-    let shown = session.diagnostics().into_iter().filter(|it| it.is_warning == hints).map(|it| {
-        let span = (it.start as usize, it.end as usize);
-        SourceDiagnostic { file, text, span, severity, message: &it.message }.render()
-    });
-    shown.collect()
+fn render_diagnostics(file: &str, text: &str, session: &Session, warnings: bool) -> String {
+    let severity = if warnings { "warning" } else { "error" };
+    let formatted = session
+        .diagnostics()
+        .into_iter()
+        .filter(|diagnostic| diagnostic.is_warning == warnings)
+        .map(|diagnostic| {
+            let span = (diagnostic.start as usize, diagnostic.end as usize);
+            SourceDiagnostic { file, text, span, severity, message: &diagnostic.message }.render()
+        });
+    formatted.collect()
 }
 
 #[cfg(test)]
@@ -299,13 +307,13 @@ mod tests {
     #[test]
     fn lists_faults_and_captions() {
         let text = "raft 3 nodes\nend 4s\ndisk n1 size 1B\nat 1s caption \"Look.\"\nat 2s wipe n2\nat 3s partition n3\n";
-        let shown = run_scenario("a.lab", text).unwrap().render(false);
+        let formatted = run_scenario("a.lab", text).unwrap().render(false);
         for expected in
             ["1.000 s  \"Look.\"", "2.000 s  n2 crashes", "n2 disk is wiped", "isolated: n3"]
         {
-            assert!(shown.contains(expected), "{expected}: {shown}");
+            assert!(formatted.contains(expected), "{expected}: {formatted}");
         }
-        assert!(shown.contains("n1 halts"), "{shown}");
+        assert!(formatted.contains("n1 halts"), "{formatted}");
     }
 
     #[test]
@@ -313,8 +321,8 @@ mod tests {
         let text = "ring a: 3 nodes\nring b: 4 nodes\nload 90 keys \"u{n}\"\nend 1s\n";
         let result = run_scenario("a.lab", text).unwrap();
         let (short, long) = (result.render(false), result.render(true));
-        let row = |text: &str, word: &str| -> Vec<String> {
-            let line = text.lines().find(|line| line.trim_start().starts_with(word));
+        let row = |text: &str, metric_name: &str| -> Vec<String> {
+            let line = text.lines().find(|line| line.trim_start().starts_with(metric_name));
             line.unwrap_or_default().split_whitespace().map(str::to_owned).collect()
         };
         assert_eq!(row(&short, "a "), ["a", "b"], "{short}");
@@ -346,7 +354,7 @@ mod tests {
     }
 
     #[test]
-    fn remarks_keep_original_line_numbers() {
+    fn warnings_keep_original_line_numbers() {
         let text = "raft 3 nodes\nend 9s\nat 2s members n1 n2\nat 3s drop n1 -> n3\n\
                     at 4s transfer leader to n3\nnemesis jump, until 9s\n";
         let result = run_scenario("a.lab", text).unwrap();
@@ -361,7 +369,8 @@ mod tests {
             );
         }
         assert!(
-            result.hints.contains("a.lab:6:") && !result.render(false).contains("`jump`"),
+            result.rendered_warnings.contains("a.lab:6:")
+                && !result.render(false).contains("`jump`"),
             "{result:?}"
         );
         let lines = |result: &RunReport| -> Vec<Value> {

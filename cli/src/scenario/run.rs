@@ -48,7 +48,7 @@ fn run_file(file: &Path, args: &RunArgs) -> Result<bool, ScenarioError> {
     };
     let mut report = run_scenario(&name, &seeded)?;
     report.restore_line_numbers(&text, &seeded);
-    eprint!("{}", report.hints);
+    eprint!("{}", report.rendered_warnings);
     print(&report, args);
     if !args.json
         && let Some(table) = vary::table(&name, &seeded)
@@ -81,10 +81,10 @@ pub fn trace(session: &Session) -> String {
         next = last.seq + 1;
         for event in &events {
             let cause = event.cause.map_or_else(|| "-".to_owned(), |cause| cause.to_string());
-            let (seq, at) = (event.seq, event.at.0);
+            let (seq, time_us) = (event.seq, event.at.0);
             let _ = writeln!(
                 lines,
-                "{seq:>7} {at:>10} {cause:>7} {:<8} {}",
+                "{seq:>7} {time_us:>10} {cause:>7} {:<8} {}",
                 event.node_name, event.text
             );
         }

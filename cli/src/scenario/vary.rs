@@ -16,7 +16,7 @@ const EVENTS_PER_STEP: u32 = 100_000;
 pub fn table(file: &str, text: &str) -> Option<String> {
     let session = Session::open_incremental(LABS, text);
     let scenario = session.scenario();
-    let varied = &scenario.vary.as_ref()?.parameter;
+    let parameter = &scenario.vary.as_ref()?.parameter;
     let files = super::load::open(file, text).ok()?.files();
     let base_names: &[&str] = match scenario.is_placement_sweep() {
         true => &PLACEMENT_METRICS,
@@ -31,31 +31,34 @@ pub fn table(file: &str, text: &str) -> Option<String> {
     };
     let names: Vec<&str> = scenario.active_clusters().map(|spec| spec.name.as_str()).collect();
     let metrics: Vec<String> = match names.as_slice() {
-        [_] => base_names.iter().map(|word| (*word).to_owned()).collect(),
-        many => {
-            let of = |word: &&str| {
-                many.iter().map(move |name| format!("{word}({name})")).collect::<Vec<_>>()
+        [_] => base_names.iter().map(|metric| (*metric).to_owned()).collect(),
+        clusters => {
+            let per_cluster = |metric: &&str| {
+                clusters.iter().map(move |name| format!("{metric}({name})")).collect::<Vec<_>>()
             };
-            base_names.iter().flat_map(of).collect()
+            base_names.iter().flat_map(per_cluster).collect()
         }
     };
-    let mut lines = vec![std::iter::once(varied.clone()).chain(metrics.iter().cloned()).collect()];
+    let mut lines =
+        vec![std::iter::once(parameter.clone()).chain(metrics.iter().cloned()).collect()];
     let mut sweep = ParameterSweep::new(LABS, text).with_files(files);
     while !sweep.is_done() {
         if let Some(point) = sweep.step(EVENTS_PER_STEP) {
-            lines.push(line(&point, &metrics));
+            lines.push(table_row(&point, &metrics));
         }
     }
     Some(format_table(&lines))
 }
 
-fn line(point: &SweepPoint, metrics: &[String]) -> Vec<String> {
-    let shown = |name: &String| {
+fn table_row(point: &SweepPoint, metrics: &[String]) -> Vec<String> {
+    let formatted = |name: &String| {
         let metric = point.metrics.iter().find(|metric| metric.name == *name);
         metric.map_or_else(|| "–".to_owned(), |metric| metric.formatted.clone())
     };
     let suffix = if point.truncation.is_some() { " (truncated)" } else { "" };
-    std::iter::once(format!("{}{suffix}", point.value)).chain(metrics.iter().map(shown)).collect()
+    std::iter::once(format!("{}{suffix}", point.value))
+        .chain(metrics.iter().map(formatted))
+        .collect()
 }
 
 #[cfg(test)]
@@ -73,10 +76,13 @@ mod tests {
             lines[1].trim_start().starts_with("50/s") && lines[2].trim_start().starts_with("100/s")
         );
         assert_eq!(super::table("a.lab", "ring 3 nodes"), None);
-        let spread = super::table(
+        let placement_table = super::table(
             "a.lab",
             "end 1s\nring 3 nodes, 1 vnodes\nload 100 keys\nvary vnodes 1 4\n",
         );
-        assert!(spread.is_some_and(|table| table.contains("load-cv") && !table.contains("p99")));
+        assert!(
+            placement_table
+                .is_some_and(|table| table.contains("load-cv") && !table.contains("p99"))
+        );
     }
 }

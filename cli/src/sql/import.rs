@@ -17,16 +17,16 @@ pub fn copy(
     columns: &[String],
     text: String,
 ) -> SqlResult<Reply> {
-    let name = |text: &str| Ident { text: text.to_owned(), span: Span { start: 0, end: 0 } };
+    let ident = |text: &str| Ident { text: text.to_owned(), span: Span { start: 0, end: 0 } };
     let csv = CopyData { text, header: !columns.is_empty() };
-    let columns = columns.iter().map(|it| name(it)).collect();
-    cluster.statement(&Statement::Insert(Insert::copy(name(table), columns, csv)))
+    let columns = columns.iter().map(|it| ident(it)).collect();
+    cluster.run_statement(&Statement::Insert(Insert::copy(ident(table), columns, csv)))
 }
 
 /// Whether the cast preserves the text; the postal code 01234 must not become a number.
-fn round_trips(kind: Type, cell: &Value) -> bool {
+fn round_trips(data_type: Type, cell: &Value) -> bool {
     let dialect = Dialect::Postgres;
-    cast(cell, kind, dialect).is_ok_and(|it| it.to_text(dialect) == cell.to_text(dialect))
+    cast(cell, data_type, dialect).is_ok_and(|it| it.to_text(dialect) == cell.to_text(dialect))
 }
 
 /// Loads CSV with a header row, creating the table with inferred types if necessary.
@@ -38,20 +38,23 @@ pub fn import(cluster: &mut Cluster, table: &str, text: &str) -> SqlResult<Reply
         if names.is_empty() {
             let is_known =
                 |name: &str| existing.as_ref().is_some_and(|it| it.column_position(name).is_some());
-            let written = cells.iter().map(|it| it.to_text(dialect));
-            names.extend(written.map(|it| if is_known(&it) { it } else { it.to_lowercase() }));
-            let guesses =
+            let header = cells.iter().map(|it| it.to_text(dialect));
+            names.extend(header.map(|it| if is_known(&it) { it } else { it.to_lowercase() }));
+            let candidates =
                 CANDIDATE_TYPES.into_iter().filter(|it| it.is_number() || !dialect.is_sqlite());
-            types = vec![guesses.collect::<Vec<_>>(); cells.len()];
+            types = vec![candidates.collect::<Vec<_>>(); cells.len()];
         } else if existing.is_none() {
             for (types, cell) in types.iter_mut().zip(cells) {
-                types.retain(|kind| round_trips(*kind, cell));
+                types.retain(|data_type| round_trips(*data_type, cell));
             }
         }
         Ok(())
     })?;
     if names.is_empty() {
-        return Err(SqlError::new(SqlState::BadCopyFileFormat, "expected a header row with column names"));
+        return Err(SqlError::new(
+            SqlState::BadCopyFileFormat,
+            "expected a header row with column names",
+        ));
     }
     if existing.is_none() {
         let quoted = |name: &str| format!("\"{}\"", name.replace('"', "\"\""));

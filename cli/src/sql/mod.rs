@@ -68,10 +68,10 @@ pub enum Placement {
 }
 
 impl Placement {
-    fn spread(self) -> DefaultSharding {
+    fn default_sharding(self) -> DefaultSharding {
         match self {
-            Self::Key => DefaultSharding::Key,
-            Self::Last => DefaultSharding::Last,
+            Self::Key => DefaultSharding::HashPrimaryKey,
+            Self::Last => DefaultSharding::HashLastColumn,
             Self::Ring => DefaultSharding::Ring,
             Self::Range => DefaultSharding::Range,
             Self::List => DefaultSharding::List,
@@ -147,7 +147,7 @@ pub struct SltArgs {
     pub engine: Engine,
     /// Maximum number of failures to print per run.
     #[arg(long, alias = "show", default_value_t = 5)]
-    pub show: usize,
+    pub max_failures: usize,
     /// Test files, or directories of `.test` and `.slt` files.
     #[arg(required = true)]
     pub paths: Vec<PathBuf>,
@@ -163,15 +163,15 @@ fn settings(
     if shards == 0 || shards > MAX_SHARDS {
         return Err(SqlCommandError::ShardCount(shards));
     }
-    let (dialect, spread) = (engine.dialect(), placement.spread());
-    Ok(Settings { shards, dialect, default_sharding: spread, ..Settings::default() })
+    let (dialect, default_sharding) = (engine.dialect(), placement.default_sharding());
+    Ok(Settings { shards, dialect, default_sharding: default_sharding, ..Settings::default() })
 }
 
 /// Runs statements; false if one of them failed.
 pub fn sql(args: &SqlArgs) -> Result<bool, SqlCommandError> {
     let mut cluster = Cluster::new(settings(args.shards, args.engine, args.placement)?);
     if let Some(scale) = args.tpch {
-        tpch::load(&mut cluster, &tpch::generate(scale)?, tpch::Key::Order)?;
+        tpch::load(&mut cluster, &tpch::generate(scale)?, tpch::ShardKey::Order)?;
     }
     let mut texts = Vec::with_capacity(args.files.len());
     for file in &args.files {
@@ -179,19 +179,20 @@ pub fn sql(args: &SqlArgs) -> Result<bool, SqlCommandError> {
         texts.push(if is_interactive { None } else { Some(fs::read(file)?) });
     }
     // Import all files up to the last schema dump together: a VSchema refers to earlier tables.
-    let is_foreign = |text: &Option<String>| text.as_ref().is_some_and(|it| needs_import(it));
-    let is_schema = args.engine == Engine::Postgresql || args.scenario;
-    let is_csv =
-        |file: &PathBuf| file.extension().is_some_and(|end| end.eq_ignore_ascii_case("csv"));
-    let before_rows = args.files.iter().position(is_csv).unwrap_or(texts.len());
-    let schema = texts[..before_rows]
+    let is_schema_dump = |text: &Option<String>| text.as_ref().is_some_and(|it| needs_import(it));
+    let can_import_schema = args.engine == Engine::Postgresql || args.scenario;
+    let is_csv = |file: &PathBuf| {
+        file.extension().is_some_and(|extension| extension.eq_ignore_ascii_case("csv"))
+    };
+    let first_csv = args.files.iter().position(is_csv).unwrap_or(texts.len());
+    let schema_file_count = texts[..first_csv]
         .iter()
-        .rposition(is_foreign)
-        .filter(|_| is_schema)
-        .map_or(0, |at| at + 1);
+        .rposition(is_schema_dump)
+        .filter(|_| can_import_schema)
+        .map_or(0, |index| index + 1);
     let mut passed = true;
-    if schema > 0 {
-        let text = load_schema(&args.files[..schema], &texts[..schema]);
+    if schema_file_count > 0 {
+        let text = load_schema(&args.files[..schema_file_count], &texts[..schema_file_count]);
         if args.scenario {
             println!(
                 "sql {} shards\n{}\nend 10s",
@@ -204,7 +205,7 @@ pub fn sql(args: &SqlArgs) -> Result<bool, SqlCommandError> {
     } else if args.scenario {
         return Err(SqlCommandError::NoSchema);
     }
-    for (file, text) in args.files.iter().zip(&texts).skip(schema) {
+    for (file, text) in args.files.iter().zip(&texts).skip(schema_file_count) {
         match text {
             Some(text) if is_csv(file) => {
                 let table = file.file_stem().unwrap_or_default().to_string_lossy().to_lowercase();
@@ -235,8 +236,8 @@ fn load_schema(files: &[PathBuf], texts: &[Option<String>]) -> String {
     for warning in &imported.warnings {
         let file =
             line_offsets.iter().rev().find(|it| it.0 < warning.line).or(line_offsets.first());
-        let Some((before, file)) = file else { continue };
-        let warning = ImportWarning { line: warning.line - before, ..warning.clone() };
+        let Some((line_offset, file)) = file else { continue };
+        let warning = ImportWarning { line: warning.line - line_offset, ..warning.clone() };
         eprintln!("{}, {}", file.display(), warning.render());
     }
     eprintln!("imported {} tables", imported.tables);
@@ -252,8 +253,9 @@ fn repl(cluster: &mut Cluster, args: &SqlArgs) -> Result<(), SqlCommandError> {
     loop {
         print!("{}", if text.is_empty() { "sql> " } else { "  -> " });
         std::io::stdout().flush().map_err(SqlCommandError::Terminal)?;
-        let read = std::io::stdin().read_line(&mut text).map_err(SqlCommandError::Terminal)?;
-        if read == 0 {
+        let bytes_read =
+            std::io::stdin().read_line(&mut text).map_err(SqlCommandError::Terminal)?;
+        if bytes_read == 0 {
             println!();
             return Ok(());
         }
@@ -268,17 +270,17 @@ fn run(cluster: &mut Cluster, text: &str, args: &SqlArgs) -> bool {
     let engine = args.engine;
     let statements = match shardlab::sql::parse::parse(text, engine.dialect()) {
         Ok(statements) => statements,
-        Err(problem) => {
-            eprintln!("{}", problem.render(text));
+        Err(error) => {
+            eprintln!("{}", error.render(text));
             return false;
         }
     };
     for (statement, _) in &statements {
-        match cluster.statement(statement) {
+        match cluster.run_statement(statement) {
             Ok(reply) if args.csv => print!("{}", to_csv(&reply, engine.dialect())),
             Ok(reply) => print!("{}", render_reply(&reply, engine.dialect())),
-            Err(problem) => {
-                eprintln!("{}", problem.render(text));
+            Err(error) => {
+                eprintln!("{}", error.render(text));
                 return false;
             }
         }
@@ -301,9 +303,9 @@ fn render_reply(reply: &Reply, dialect: Dialect) -> String {
         let rows = reply.rows.iter();
         let rows: Vec<Vec<String>> =
             rows.map(|row| row.iter().map(|value| value.to_text(dialect)).collect()).collect();
-        let width = |at: usize| {
-            let cells = rows.iter().map(|row| row[at].chars().count());
-            cells.chain([reply.columns[at].chars().count()]).max().unwrap_or(0)
+        let width = |index: usize| {
+            let cells = rows.iter().map(|row| row[index].chars().count());
+            cells.chain([reply.columns[index].chars().count()]).max().unwrap_or(0)
         };
         let widths: Vec<usize> = (0..reply.columns.len()).map(width).collect();
         let line = |cells: &[String]| {
@@ -323,27 +325,27 @@ fn render_reply(reply: &Reply, dialect: Dialect) -> String {
 /// Runs each file with every shard count and placement. Returns whether all records pass.
 pub fn slt(args: &SltArgs) -> Result<bool, SqlCommandError> {
     let (mut records, mut failed) = (0, 0);
-    for path in fs::expand(&args.paths, &["test", "slt"])? {
+    for path in fs::expand_dirs(&args.paths, &["test", "slt"])? {
         let text = fs::read_bytes(&path)?;
         let text = String::from_utf8_lossy(&text);
-        let all = slt::parse(&path, &text, args.engine.label())?;
+        let cases = slt::parse(&path, &text, args.engine.label())?;
         for shards in &args.shards {
             for placement in &args.placement {
                 let settings = settings(*shards, args.engine, *placement)?;
                 let start = Instant::now();
-                let failures = slt::check(&all, settings);
+                let failures = slt::check(&cases, settings);
                 println!(
                     "{}: {} shards, {placement:?}: {} records, {} failed, {}",
                     path.display(),
                     shards,
-                    all.len(),
+                    cases.len(),
                     failures.len(),
-                    terminal::duration(start.elapsed()),
+                    terminal::format_duration(start.elapsed()),
                 );
-                for failure in failures.iter().take(args.show) {
+                for failure in failures.iter().take(args.max_failures) {
                     eprintln!("{failure}");
                 }
-                records += all.len();
+                records += cases.len();
                 failed += failures.len();
             }
         }

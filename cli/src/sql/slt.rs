@@ -120,13 +120,16 @@ fn format_rows(rows: &[Row], expected: &[Type], dialect: Dialect) -> DBOutput<Ty
     let mut types = expected.to_vec();
     types.resize(rows.first().map_or(expected.len(), |row| row.len()), Type::Any);
     let format_row = |row: &Row| {
-        row.iter().zip(&types).map(|(value, kind)| format_value(value, kind, dialect)).collect()
+        row.iter()
+            .zip(&types)
+            .map(|(value, column_type)| format_value(value, column_type, dialect))
+            .collect()
     };
     DBOutput::Rows { rows: rows.iter().map(format_row).collect(), types }
 }
 
 /// Formats a value as SQLite's runner does, coercing it to the expected column type.
-fn format_value(value: &Value, kind: &Type, dialect: Dialect) -> String {
+fn format_value(value: &Value, column_type: &Type, dialect: Dialect) -> String {
     use shardlab::sql::value::coerce_to_number;
     let real = |value: &Value| match coerce_to_number(value) {
         Value::Integer(number) => number as f64,
@@ -134,7 +137,7 @@ fn format_value(value: &Value, kind: &Type, dialect: Dialect) -> String {
         Value::Numeric(number) => number.to_f64(),
         _ => 0.0,
     };
-    match (value, kind) {
+    match (value, column_type) {
         (Value::Null, _) => "NULL".into(),
         (value, Type::Integer) => match coerce_to_number(value) {
             Value::Integer(number) => number.to_string(),
@@ -143,7 +146,7 @@ fn format_value(value: &Value, kind: &Type, dialect: Dialect) -> String {
         (value, Type::FloatingPoint) => format_real(real(value)),
         (value, _) => {
             let text = value.to_text(dialect);
-            let printable = |letter: char| if (' '..='~').contains(&letter) { letter } else { '@' };
+            let printable = |ch: char| if (' '..='~').contains(&ch) { ch } else { '@' };
             if text.is_empty() { "(empty)".into() } else { text.chars().map(printable).collect() }
         }
     }
@@ -212,7 +215,7 @@ unreachable
     #[test]
     fn detects_each_kind_of_mismatch() {
         assert_eq!(failures(SCRIPT), 0);
-        for (right, wrong) in [
+        for (original, replacement) in [
             ("0.500", "0.501"),
             ("rowsort", "nosort"),
             ("6ddb", "6ddc"),
@@ -221,7 +224,7 @@ unreachable
             ("missing", "1"),
             ("statement error", "statement ok"),
         ] {
-            assert_eq!(failures(&SCRIPT.replace(right, wrong)), 1, "{wrong}");
+            assert_eq!(failures(&SCRIPT.replace(original, replacement)), 1, "{replacement}");
         }
     }
 

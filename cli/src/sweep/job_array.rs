@@ -37,44 +37,44 @@ const INDEX: &str = "SHARDLAB_PART_INDEX";
 /// How many parts there are.
 const COUNT: &str = "SHARDLAB_PART_COUNT";
 /// A Kubernetes indexed Job provides a zero-based index but no count.
-const KUBERNETES: &str = "JOB_COMPLETION_INDEX";
+const KUBERNETES_INDEX: &str = "JOB_COMPLETION_INDEX";
 
 /// The variables of a scheduler that gives both the index and the count.
 struct SchedulerVars {
     index: &'static str,
     count: &'static str,
     /// The index of the first part.
-    first: u64,
+    first_index: u64,
 }
 
 /// CI matrices and job arrays, with the variables that their manuals name.
 const SCHEDULERS: [SchedulerVars; 8] = [
     // GitLab
-    SchedulerVars { index: "CI_NODE_INDEX", count: "CI_NODE_TOTAL", first: 1 },
-    SchedulerVars { index: "CIRCLE_NODE_INDEX", count: "CIRCLE_NODE_TOTAL", first: 0 },
+    SchedulerVars { index: "CI_NODE_INDEX", count: "CI_NODE_TOTAL", first_index: 1 },
+    SchedulerVars { index: "CIRCLE_NODE_INDEX", count: "CIRCLE_NODE_TOTAL", first_index: 0 },
     SchedulerVars {
         index: "BUILDKITE_PARALLEL_JOB",
         count: "BUILDKITE_PARALLEL_JOB_COUNT",
-        first: 0,
+        first_index: 0,
     },
     SchedulerVars {
         index: "BITBUCKET_PARALLEL_STEP",
         count: "BITBUCKET_PARALLEL_STEP_COUNT",
-        first: 0,
+        first_index: 0,
     },
-    SchedulerVars { index: "SEMAPHORE_JOB_INDEX", count: "SEMAPHORE_JOB_COUNT", first: 1 },
+    SchedulerVars { index: "SEMAPHORE_JOB_INDEX", count: "SEMAPHORE_JOB_COUNT", first_index: 1 },
     // Azure Pipelines
     SchedulerVars {
         index: "SYSTEM_JOBPOSITIONINPHASE",
         count: "SYSTEM_TOTALJOBSINPHASE",
-        first: 1,
+        first_index: 1,
     },
     SchedulerVars {
         index: "AWS_BATCH_JOB_ARRAY_INDEX",
         count: "AWS_BATCH_JOB_ARRAY_SIZE",
-        first: 0,
+        first_index: 0,
     },
-    SchedulerVars { index: "CLOUD_RUN_TASK_INDEX", count: "CLOUD_RUN_TASK_COUNT", first: 0 },
+    SchedulerVars { index: "CLOUD_RUN_TASK_INDEX", count: "CLOUD_RUN_TASK_COUNT", first_index: 0 },
 ];
 
 /// A part, and the variables that it was taken from.
@@ -89,15 +89,19 @@ pub struct DetectedPart {
 pub fn detect_part(
     environment: impl Fn(&str) -> Option<String>,
 ) -> Result<Option<DetectedPart>, JobArrayError> {
-    let read = Variables(&environment);
-    let all = [read.explicit()?, read.kubernetes()?, read.slurm()?].into_iter().flatten();
-    let pairs = SCHEDULERS.iter().map(|pair| read.pair(pair)).collect::<Result<Vec<_>, _>>()?;
-    let mut all = all.chain(pairs.into_iter().flatten());
-    let Some(first) = all.next() else { return read.without_index() };
-    if let Some(other) = all.find(|other| other.part != first.part) {
+    let variables = Variables(&environment);
+    let detected =
+        [variables.explicit()?, variables.kubernetes()?, variables.slurm()?].into_iter().flatten();
+    let scheduler_parts = SCHEDULERS
+        .iter()
+        .map(|scheduler| variables.scheduler(scheduler))
+        .collect::<Result<Vec<_>, _>>()?;
+    let mut detected = detected.chain(scheduler_parts.into_iter().flatten());
+    let Some(first) = detected.next() else { return variables.without_index() };
+    if let Some(other) = detected.find(|other| other.part != first.part) {
         return Err(JobArrayError::ConflictingParts(first, other));
     }
-    read.validate_count(first).map(Some)
+    variables.validate_count(first).map(Some)
 }
 
 /// Parses environment variables obtained from a lookup function.
@@ -127,21 +131,22 @@ impl<E: Fn(&str) -> Option<String>> Variables<'_, E> {
         let Some(count) = self.count()? else {
             return Err(JobArrayError::MissingVariable { set: INDEX, missing: COUNT });
         };
-        part(index, 0, count, format!("{INDEX}={index} {COUNT}={count}")).map(Some)
+        part_from_index(index, 0, count, format!("{INDEX}={index} {COUNT}={count}")).map(Some)
     }
 
     fn kubernetes(&self) -> Result<Option<DetectedPart>, JobArrayError> {
-        let Some(index) = self.number(KUBERNETES)? else { return Ok(None) };
+        let Some(index) = self.number(KUBERNETES_INDEX)? else { return Ok(None) };
         let Some(count) = self.count()? else {
-            return Err(JobArrayError::MissingVariable { set: KUBERNETES, missing: COUNT });
+            return Err(JobArrayError::MissingVariable { set: KUBERNETES_INDEX, missing: COUNT });
         };
-        part(index, 0, count, format!("{KUBERNETES}={index} {COUNT}={count}")).map(Some)
+        part_from_index(index, 0, count, format!("{KUBERNETES_INDEX}={index} {COUNT}={count}"))
+            .map(Some)
     }
 
     /// With `SHARDLAB_PART_COUNT`, task IDs are zero-based part indices. This allows resubmitting a
     /// subset, for which Slurm reports only the subset's bounds.
     fn slurm(&self) -> Result<Option<DetectedPart>, JobArrayError> {
-        let var_name = |end: &str| format!("SLURM_ARRAY_TASK_{end}");
+        let var_name = |suffix: &str| format!("SLURM_ARRAY_TASK_{suffix}");
         let (id, min, max) = (var_name("ID"), var_name("MIN"), var_name("MAX"));
         let Some(task) = self.number(&id)? else { return Ok(None) };
         let (low, high) = (self.number(&min)?, self.number(&max)?);
@@ -150,7 +155,7 @@ impl<E: Fn(&str) -> Option<String>> Variables<'_, E> {
             if let Some(high) = high.filter(|high| *high >= count) {
                 return Err(JobArrayError::SlurmTooManyTasks { max: high, count });
             }
-            return part(task, 0, count, source).map(Some);
+            return part_from_index(task, 0, count, source).map(Some);
         }
         let (step, count) = (self.number(&var_name("STEP"))?, self.number(&var_name("COUNT"))?);
         let unknown_size = || JobArrayError::SlurmUnknownSize { task };
@@ -168,30 +173,33 @@ impl<E: Fn(&str) -> Option<String>> Variables<'_, E> {
             return Err(unknown_size());
         }
         let source = format!("{id}={task} {min}={low} {max}={high}");
-        part((task - low) / step, 0, ((high - low) / step).saturating_add(1), source).map(Some)
+        part_from_index((task - low) / step, 0, ((high - low) / step).saturating_add(1), source)
+            .map(Some)
     }
 
-    fn pair(&self, pair: &SchedulerVars) -> Result<Option<DetectedPart>, JobArrayError> {
-        match (self.number(pair.index)?, self.number(pair.count)?) {
+    fn scheduler(&self, scheduler: &SchedulerVars) -> Result<Option<DetectedPart>, JobArrayError> {
+        match (self.number(scheduler.index)?, self.number(scheduler.count)?) {
             (None, None) => Ok(None),
-            (_, Some(0)) => Err(JobArrayError::ZeroCount(pair.count)),
+            (_, Some(0)) => Err(JobArrayError::ZeroCount(scheduler.count)),
             // Many schedulers set a count of 1 for jobs that are not parallel.
             (_, Some(1)) => Ok(None),
             (Some(index), None) => match self.count()? {
                 Some(count) => {
-                    let source = format!("{}={index} {COUNT}={count}", pair.index);
-                    part(index, pair.first, count, source).map(Some)
+                    let source = format!("{}={index} {COUNT}={count}", scheduler.index);
+                    part_from_index(index, scheduler.first_index, count, source).map(Some)
                 }
-                None => {
-                    Err(JobArrayError::MissingVariable { set: pair.index, missing: pair.count })
-                }
+                None => Err(JobArrayError::MissingVariable {
+                    set: scheduler.index,
+                    missing: scheduler.count,
+                }),
             },
-            (None, Some(_)) => {
-                Err(JobArrayError::MissingVariable { set: pair.count, missing: pair.index })
-            }
+            (None, Some(_)) => Err(JobArrayError::MissingVariable {
+                set: scheduler.count,
+                missing: scheduler.index,
+            }),
             (Some(index), Some(count)) => {
-                let source = format!("{}={index} {}={count}", pair.index, pair.count);
-                part(index, pair.first, count, source).map(Some)
+                let source = format!("{}={index} {}={count}", scheduler.index, scheduler.count);
+                part_from_index(index, scheduler.first_index, count, source).map(Some)
             }
         }
     }
@@ -216,7 +224,12 @@ impl<E: Fn(&str) -> Option<String>> Variables<'_, E> {
 }
 
 /// Converts a scheduler's index, counted from `first`.
-fn part(number: u64, first: u64, count: u64, source: String) -> Result<DetectedPart, JobArrayError> {
+fn part_from_index(
+    number: u64,
+    first: u64,
+    count: u64,
+    source: String,
+) -> Result<DetectedPart, JobArrayError> {
     match number.checked_sub(first) {
         Some(index) if index < count => {
             Ok(DetectedPart { part: SweepPart { number: index + 1, count }, source })
@@ -231,7 +244,7 @@ fn part(number: u64, first: u64, count: u64, source: String) -> Result<DetectedP
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::error::describe;
+    use crate::error::format_chain;
 
     /// The variables of a Slurm task.
     macro_rules! slurm {
@@ -254,8 +267,9 @@ mod tests {
     /// Detects the part from `NAME=value` assignments and formats it as `K/N`.
     fn detect(variables: &str) -> Result<String, JobArrayError> {
         let lookup = |name: &str| {
-            let mut pairs = variables.split_whitespace().filter_map(|pair| pair.split_once('='));
-            pairs.find(|(it, _)| *it == name).map(|(_, value)| value.to_owned())
+            let mut assignments =
+                variables.split_whitespace().filter_map(|assignment| assignment.split_once('='));
+            assignments.find(|(it, _)| *it == name).map(|(_, value)| value.to_owned())
         };
         detect_part(lookup)
             .map(|found| found.map_or_else(|| "none".into(), |it| it.part.to_string()))
@@ -308,7 +322,7 @@ mod tests {
         assert_eq!(detect(resubmitted).unwrap(), "8/20");
         // Without the count they are rejected, because they would map to different parts.
         for resubmitted in [slurm!(7, 7, 7, 1, 1), slurm!(7, 3, 7, 2, 1)] {
-            let message = describe(&detect(resubmitted).unwrap_err());
+            let message = format_chain(&detect(resubmitted).unwrap_err());
             assert!(message.contains("set SHARDLAB_PART_COUNT to their total"), "{message}");
         }
     }
@@ -339,7 +353,7 @@ mod tests {
             ),
             ("CI_NODE_INDEX=2", "CI_NODE_TOTAL is not set"),
         ] {
-            let message = describe(&detect(variables).unwrap_err());
+            let message = format_chain(&detect(variables).unwrap_err());
             assert!(message.contains(expected), "{variables}: {message}");
         }
     }

@@ -29,32 +29,34 @@ enum ParsedLine {
 
 impl ParsedLine {
     /// `last` marks a final line without a newline.
-    fn read(bytes: &[u8], last: bool) -> Result<Self, SummaryError> {
+    fn parse(bytes: &[u8], last: bool) -> Result<Self, SummaryError> {
         let error = match SweepSummary::parse_line(bytes) {
-            Ok(one) => return Ok(Self::Complete(one)),
+            Ok(summary) => return Ok(Self::Complete(summary)),
             Err(error) => error,
         };
         // A torn record still starts with a brace.
         if !bytes.starts_with(b"{") {
             return Err(error);
         }
-        let starts = bytes.windows(2).enumerate().skip(1).filter(|(_, two)| two == b"{\"");
-        let next = starts.filter_map(|(at, _)| SweepSummary::parse_line(&bytes[at..]).ok()).next();
+        let starts = bytes.windows(2).enumerate().skip(1).filter(|(_, window)| window == b"{\"");
+        let next =
+            starts.filter_map(|(offset, _)| SweepSummary::parse_line(&bytes[offset..]).ok()).next();
         if next.is_none() && !last { Err(error) } else { Ok(Self::Torn(next)) }
     }
 }
 
 /// Returns one summary per seed and one warning per torn line.
-fn read(name: &str, bytes: &[u8]) -> Result<(Vec<SweepSummary>, Vec<String>), MergeError> {
+fn parse_file(name: &str, bytes: &[u8]) -> Result<(Vec<SweepSummary>, Vec<String>), MergeError> {
     let (mut summaries, mut torn) = (Vec::new(), Vec::new());
     let mut lines = bytes.split(|byte| *byte == b'\n').enumerate().peekable();
     while let Some((index, line)) = lines.next() {
         if line.trim_ascii().is_empty() {
             continue;
         }
-        let located = |source| MergeError::Parse { file: name.into(), line: index + 1, source };
-        match ParsedLine::read(line, lines.peek().is_none()).map_err(located)? {
-            ParsedLine::Complete(one) => summaries.push(one),
+        let with_location =
+            |source| MergeError::Parse { file: name.into(), line: index + 1, source };
+        match ParsedLine::parse(line, lines.peek().is_none()).map_err(with_location)? {
+            ParsedLine::Complete(summary) => summaries.push(summary),
             ParsedLine::Torn(next) => {
                 torn.push(format!("{name}:{}: skipped a truncated line", index + 1));
                 summaries.extend(next);
@@ -65,22 +67,24 @@ fn read(name: &str, bytes: &[u8]) -> Result<(Vec<SweepSummary>, Vec<String>), Me
 }
 
 fn merge_files(files: Vec<(String, Vec<SweepSummary>)>) -> Result<SweepSummary, MergeError> {
-    let mut joined: Option<SweepSummary> = None;
-    let mut before = Vec::new();
+    let mut merged: Option<SweepSummary> = None;
+    let mut earlier_files = Vec::new();
     for (name, lines) in files {
-        for one in lines {
-            match &mut joined {
-                None => joined = Some(one),
-                Some(all) => all.merge(one).map_err(|source| MergeError::Conflict {
-                    file: name.clone(),
-                    earlier: before.clone(),
-                    source,
-                })?,
+        for summary in lines {
+            match &mut merged {
+                None => merged = Some(summary),
+                Some(accumulated) => {
+                    accumulated.merge(summary).map_err(|source| MergeError::Conflict {
+                        file: name.clone(),
+                        earlier: earlier_files.clone(),
+                        source,
+                    })?
+                }
             }
         }
-        before.push(name);
+        earlier_files.push(name);
     }
-    joined.ok_or(MergeError::Empty(before))
+    merged.ok_or(MergeError::Empty(earlier_files))
 }
 
 /// Merges JSON Lines files and prints the summary; `Ok(false)` if a seed failed or is missing.
@@ -89,7 +93,7 @@ pub fn merge(files: &[PathBuf], json: bool) -> Result<bool, MergeError> {
     for file in files {
         let name = file.display().to_string();
         let bytes = fs::read_bytes(file)?;
-        let (parsed, torn) = read(&name, &bytes)?;
+        let (parsed, torn) = parse_file(&name, &bytes)?;
         torn.iter().for_each(|warning| eprintln!("{warning}"));
         summaries.push((name, parsed));
     }
@@ -104,15 +108,15 @@ pub fn merge(files: &[PathBuf], json: bool) -> Result<bool, MergeError> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::summary::tests::line;
+    use super::super::summary::tests::seed_record;
     use super::*;
-    use crate::error::describe;
+    use crate::error::format_chain;
 
     /// Returns the summary and the number of torn lines.
-    fn joined(files: &[&[u8]]) -> Result<(SweepSummary, usize), MergeError> {
+    fn merge_contents(files: &[&[u8]]) -> Result<(SweepSummary, usize), MergeError> {
         let (mut summaries, mut torn) = (Vec::new(), 0);
         for file in files {
-            let (parsed, warnings) = read("part.jsonl", file)?;
+            let (parsed, warnings) = parse_file("part.jsonl", file)?;
             summaries.extend(parsed);
             torn += warnings.len();
         }
@@ -125,81 +129,89 @@ mod tests {
 
     #[test]
     fn retry_after_kill_between_lines_counts_once() {
-        let whole = file(&[line(1, true), line(3, false)]);
-        let other = file(&[line(2, true), line(4, true)]);
-        let (once, _) = joined(&[&whole, &other]).unwrap();
-        let killed = file(&[line(1, true)]);
-        let (again, torn) = joined(&[&killed, &whole, &other]).unwrap();
-        assert_eq!((again.render_counts(), torn), (once.render_counts(), 0));
-        assert!(again.render().contains("1 duplicate records ignored"));
+        let complete = file(&[seed_record(1, true), seed_record(3, false)]);
+        let other = file(&[seed_record(2, true), seed_record(4, true)]);
+        let (baseline, _) = merge_contents(&[&complete, &other]).unwrap();
+        let killed = file(&[seed_record(1, true)]);
+        let (retried, torn) = merge_contents(&[&killed, &complete, &other]).unwrap();
+        assert_eq!((retried.render_counts(), torn), (baseline.render_counts(), 0));
+        assert!(retried.render().contains("1 duplicate records ignored"));
         // Without the retry, the killed part's remaining seed is missing.
-        assert_eq!(joined(&[&killed, &other]).unwrap().0.missing(), [3]);
+        assert_eq!(merge_contents(&[&killed, &other]).unwrap().0.missing(), [3]);
     }
 
     #[test]
     fn retry_after_torn_line_counts_once() {
-        let [first, third] =
-            [line(1, true), line(3, false)].map(|line| line.replace("\"t\"", "\"é\""));
-        let whole = file(&[first.clone(), third.clone()]);
-        let (once, _) = joined(&[&whole]).unwrap();
+        let [first, third] = [seed_record(1, true), seed_record(3, false)]
+            .map(|line| line.replace("\"t\"", "\"é\""));
+        let complete = file(&[first.clone(), third.clone()]);
+        let (baseline, _) = merge_contents(&[&complete]).unwrap();
         let full = [first.as_bytes(), b"\n", third.as_bytes()].concat();
         // Truncate at every byte, including inside a UTF-8 sequence.
         for end in first.len() + 2..full.len() {
             let killed = &full[..end];
-            let (alone, torn) = joined(&[killed]).unwrap();
-            assert_eq!((alone.missing(), torn), (vec![2, 3, 4], 1), "killed at {end}");
+            let (partial, torn) = merge_contents(&[killed]).unwrap();
+            assert_eq!((partial.missing(), torn), (vec![2, 3, 4], 1), "killed at {end}");
             // The retry may write a new file or append.
-            let appended = [killed, &whole].concat();
-            for again in [joined(&[killed, &whole]).unwrap(), joined(&[&appended]).unwrap()] {
+            let appended = [killed, &complete].concat();
+            for retried in [
+                merge_contents(&[killed, &complete]).unwrap(),
+                merge_contents(&[&appended]).unwrap(),
+            ] {
                 assert_eq!(
-                    (again.0.render_counts(), again.1),
-                    (once.render_counts(), 1),
+                    (retried.0.render_counts(), retried.1),
+                    (baseline.render_counts(), 1),
                     "killed at {end}"
                 );
             }
         }
         // A record that lacks only its newline is complete.
-        assert_eq!(joined(&[&full]).unwrap(), (once, 0));
+        assert_eq!(merge_contents(&[&full]).unwrap(), (baseline, 0));
     }
 
     #[test]
     fn overlapping_parts_count_once() {
-        let halves = [file(&[line(1, true), line(3, true)]), file(&[line(2, true), line(4, true)])];
-        let third = line(2, true).replace("[1,5]", "[2,9]");
-        let (all, _) = joined(&[&halves[0], &halves[1], &file(&[third])]).unwrap();
-        assert_eq!((all.seeds.len(), all.missing()), (4, vec![5, 6, 7, 8]));
+        let halves = [
+            file(&[seed_record(1, true), seed_record(3, true)]),
+            file(&[seed_record(2, true), seed_record(4, true)]),
+        ];
+        let overlapping = seed_record(2, true).replace("[1,5]", "[2,9]");
+        let (accumulated, _) =
+            merge_contents(&[&halves[0], &halves[1], &file(&[overlapping])]).unwrap();
+        assert_eq!((accumulated.seeds.len(), accumulated.missing()), (4, vec![5, 6, 7, 8]));
     }
 
     #[test]
     fn corrupt_line_is_an_error() {
-        let broken = [b"{\"seed\":\n".as_slice(), &file(&[line(1, true)])].concat();
-        let message = describe(&joined(&[&broken]).unwrap_err());
+        let corrupt = [b"{\"seed\":\n".as_slice(), &file(&[seed_record(1, true)])].concat();
+        let message = format_chain(&merge_contents(&[&corrupt]).unwrap_err());
         assert!(message.starts_with("part.jsonl:1: expected a line of"), "{message}");
-        assert!(joined(&[b"title  Four shards"]).is_err());
+        assert!(merge_contents(&[b"title  Four shards"]).is_err());
     }
 
     #[test]
     fn conflict_names_the_file() {
-        let of = |line: String| vec![SweepSummary::parse_line(line.as_bytes()).unwrap()];
-        let other = line(2, true).replace("a1", "b2");
+        let parse = |line: String| vec![SweepSummary::parse_line(line.as_bytes()).unwrap()];
+        let other = seed_record(2, true).replace("a1", "b2");
         let files = vec![
-            ("one.jsonl".to_owned(), of(line(1, true))),
-            ("two.jsonl".to_owned(), of(line(3, true))),
-            ("six.jsonl".to_owned(), of(other)),
+            ("one.jsonl".to_owned(), parse(seed_record(1, true))),
+            ("two.jsonl".to_owned(), parse(seed_record(3, true))),
+            ("six.jsonl".to_owned(), parse(other)),
         ];
-        let message = describe(&merge_files(files).unwrap_err());
+        let message = format_chain(&merge_files(files).unwrap_err());
         assert!(
             message.starts_with("cannot merge six.jsonl with one.jsonl, two.jsonl: the"),
             "{message}"
         );
-        let message = describe(&merge_files(vec![("one.jsonl".to_owned(), vec![])]).unwrap_err());
+        let message =
+            format_chain(&merge_files(vec![("one.jsonl".to_owned(), vec![])]).unwrap_err());
         assert_eq!(message, "no results to merge in one.jsonl");
     }
 
     #[test]
-    fn missing_seeds_of_a_long_range_are_counted_without_a_list() {
-        let far = line(7, true).replace("[1,5]", "[1,9000000000000000000]");
-        let (summary, _) = joined(&[far.as_bytes()]).unwrap();
+    fn counts_missing_seeds_without_enumerating_range() {
+        let huge_range = seed_record(7, true).replace("[1,5]", "[1,9000000000000000000]");
+        let (summary, _) = merge_contents(&[huge_range.as_bytes()]).unwrap();
         assert_eq!(summary.missing_count(), 8_999_999_999_999_999_998);
         assert!(
             summary.render().contains("21 and 8999999999999999978 more"),

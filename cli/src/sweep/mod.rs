@@ -13,7 +13,7 @@ use std::sync::mpsc;
 
 use serde_json::{Value, json};
 use shardlab::LABS;
-use shardlab::base::hash::position;
+use shardlab::base::hash::ring_position;
 use shardlab::session::shrink::Shrinker;
 use shardlab::session::{Session, Verdict, with_seed};
 
@@ -63,16 +63,16 @@ pub fn sweep(args: &SweepArgs) -> Result<bool, SweepError> {
     let name = args.file.display().to_string();
     let text = fs::read(&args.file)?;
     let session = open_validated(&name, &text)?;
-    let share = resolve_part(args.part)?;
-    let seeds: Vec<u64> = share.seeds(args.seeds).collect();
+    let part = resolve_part(args.part)?;
+    let seeds: Vec<u64> = part.seeds(args.seeds).collect();
     if seeds.is_empty() {
         // Standard output is reserved for the records that `merge` reads.
-        eprintln!("{}", empty_part_message(share, args.seeds));
+        eprintln!("{}", empty_part_message(part, args.seeds));
         return Ok(true);
     }
-    let bar = terminal::bar(&name, seeds.len() as u64);
+    let bar = terminal::progress_bar(&name, seeds.len() as u64);
     // A seed-independent digest lets `merge` verify that parts ran the same scenario.
-    let digest = format!("{:016x}", position(&session.text_with_seed(0)));
+    let digest = format!("{:016x}", ring_position(&session.text_with_seed(0)));
     let mut lines = Vec::new();
     parallel_for_each(
         &seeds,
@@ -98,35 +98,38 @@ pub fn sweep(args: &SweepArgs) -> Result<bool, SweepError> {
             return Ok(false);
         }
         for seed in failing.iter().take(MAX_REPRODUCERS) {
-            println!("\n# Scenario that reproduces the failure:\n{}", session.text_with_seed(*seed));
+            println!(
+                "\n# Scenario that reproduces the failure:\n{}",
+                session.text_with_seed(*seed)
+            );
         }
-        let others = [
+        let inconclusive = [
             (&undecided, "Scenario with an undecided expectation"),
             (&untested, "Scenario in which an invariant was not exercised"),
         ];
-        let other = others.iter().find(|(seeds, _)| !seeds.is_empty());
-        if let (true, Some((seeds, words))) = (failing.is_empty(), other) {
-            println!("\n# {words}:\n{}", session.text_with_seed(seeds[0]));
+        let first_inconclusive = inconclusive.iter().find(|(seeds, _)| !seeds.is_empty());
+        if let (true, Some((seeds, heading))) = (failing.is_empty(), first_inconclusive) {
+            println!("\n# {heading}:\n{}", session.text_with_seed(seeds[0]));
         }
     }
     Ok(summary.all_passed())
 }
 
-fn empty_part_message(share: SweepPart, seeds: SeedRange) -> String {
+fn empty_part_message(part: SweepPart, seeds: SeedRange) -> String {
     let SeedRange { start, end } = seeds;
-    format!("nothing to run: part {share} of {start}..{end} contains no seeds")
+    format!("nothing to run: part {part} of {start}..{end} contains no seeds")
 }
 
 /// `--part` takes precedence over the job array's environment.
 fn resolve_part(explicit: Option<SweepPart>) -> Result<SweepPart, SweepError> {
-    if let Some(share) = explicit {
-        return Ok(share);
+    if let Some(part) = explicit {
+        return Ok(part);
     }
-    let Some(found) = job_array::detect_part(|name| std::env::var(name).ok())? else {
+    let Some(detected) = job_array::detect_part(|name| std::env::var(name).ok())? else {
         return Ok(SweepPart::WHOLE);
     };
-    eprintln!("part {} of the seeds, selected by {}", found.part, found.source);
-    Ok(found.part)
+    eprintln!("part {} of the seeds, selected by {}", detected.part, detected.source);
+    Ok(detected.part)
 }
 
 /// Minimizes the scenario while preserving its first failing expectation.
@@ -134,24 +137,25 @@ fn shrink_failure(mut session: Session) -> String {
     session.run_to_end();
     let verdicts = session.verdicts();
     let fails = |verdict: &&Verdict| outcome(verdict) == FAILS;
-    let Some(broken) = verdicts.iter().find(fails) else {
+    let Some(failure) = verdicts.iter().find(fails) else {
         return String::new();
     };
-    let mut shrink = Shrinker::new(LABS, session.text(), &broken.text).with_files(session.files());
+    let mut shrinker =
+        Shrinker::new(LABS, session.text(), &failure.text).with_files(session.files());
     let bar = terminal::spinner("shrinking");
-    while !shrink.step() {
+    while !shrinker.step() {
         bar.set_message(format!(
             "shrinking: {} attempts, {} statements left",
-            shrink.attempts(),
-            shrink.remaining_statements()
+            shrinker.attempts(),
+            shrinker.remaining_statements()
         ));
     }
     bar.finish_and_clear();
-    let tried = shrink.attempts();
+    let attempts = shrinker.attempts();
     format!(
-        "\n# Smallest scenario in which `{}` fails, after {tried} attempts:\n{}",
-        broken.text,
-        shrink.text()
+        "\n# Smallest scenario in which `{}` fails, after {attempts} attempts:\n{}",
+        failure.text,
+        shrinker.text()
     )
 }
 
@@ -201,10 +205,10 @@ fn parallel_for_each<T: Send, E>(
             reorder_buffer.insert(index, result);
             while let Some(result) = reorder_buffer.remove(&next_index) {
                 next_index += 1;
-                if let Err(problem) = consume(result) {
+                if let Err(error) = consume(result) {
                     // Stop handing out seeds; running ones finish.
                     next.store(seeds.len(), Ordering::Relaxed);
-                    return Err(problem);
+                    return Err(error);
                 }
             }
         }
@@ -215,13 +219,15 @@ fn parallel_for_each<T: Send, E>(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::error::describe;
+    use crate::error::format_chain;
 
     #[test]
     fn errors_report_original_line() {
-        let message = describe(&open_validated("a.lab", "rng 4 nodes\n").map(drop).unwrap_err());
+        let message =
+            format_chain(&open_validated("a.lab", "rng 4 nodes\n").map(drop).unwrap_err());
         assert!(message.starts_with("a.lab:1:1: error:"), "{message}");
-        let message = describe(&open_validated("a.lab", "# nothing yet\n").map(drop).unwrap_err());
+        let message =
+            format_chain(&open_validated("a.lab", "# nothing yet\n").map(drop).unwrap_err());
         assert!(message.starts_with("a.lab: nothing to run"), "{message}");
         let dir = tempfile::tempdir().unwrap();
         let args = SweepArgs {
@@ -232,15 +238,16 @@ mod tests {
             shrink: false,
         };
         fs::write(&args.file, "rng 4 nodes\n").unwrap();
-        let message = describe(&sweep(&args).unwrap_err());
+        let message = format_chain(&sweep(&args).unwrap_err());
         assert!(message.contains("invalid.lab:1:1: error:"), "{message}");
     }
 
     #[test]
     fn reports_empty_part() {
-        let (share, seeds) = (SweepPart { number: 200, count: 300 }, SeedRange { start: 0, end: 100 });
-        assert_eq!(share.seeds(seeds).count(), 0);
-        let message = empty_part_message(share, seeds);
+        let (part, seeds) =
+            (SweepPart { number: 200, count: 300 }, SeedRange { start: 0, end: 100 });
+        assert_eq!(part.seeds(seeds).count(), 0);
+        let message = empty_part_message(part, seeds);
         assert_eq!(message, "nothing to run: part 200/300 of 0..100 contains no seeds");
     }
 
@@ -266,7 +273,7 @@ mod tests {
     }
 
     #[test]
-    fn remarks_are_grouped_with_seed_counts() {
+    fn warnings_are_grouped_with_seed_counts() {
         let text =
             "raft 3 nodes\nend 3s\nat 1s drop n1 -> c9\nat 2s c9: get x\nnemesis jump, until 3s\n";
         let session = Session::open(LABS, text);

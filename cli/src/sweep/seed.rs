@@ -62,8 +62,8 @@ impl FromStr for SweepPart {
     fn from_str(text: &str) -> Result<Self, ParseError> {
         let invalid = || ParseError::Part;
         let (number, count) = text.split_once('/').ok_or_else(invalid)?;
-        let read = |text: &str| text.parse().map_err(|_| invalid());
-        let (number, count) = (read(number)?, read(count)?);
+        let parse = |text: &str| text.parse().map_err(|_| invalid());
+        let (number, count) = (parse(number)?, parse(count)?);
         if (1..=count).contains(&number) { Ok(Self { number, count }) } else { Err(invalid()) }
     }
 }
@@ -83,8 +83,8 @@ mod tests {
     #[test]
     fn parts_cover_a_range_without_overlap() {
         let range = SeedRange { start: 10, end: 33 };
-        let share = |number| SweepPart { number, count: 4 }.seeds(range);
-        let mut seeds: Vec<u64> = (1..=4).flat_map(share).collect();
+        let part_seeds = |number| SweepPart { number, count: 4 }.seeds(range);
+        let mut seeds: Vec<u64> = (1..=4).flat_map(part_seeds).collect();
         seeds.sort_unstable();
         assert_eq!(seeds, SweepPart::WHOLE.seeds(range).collect::<Vec<_>>());
         assert_eq!(seeds.len(), 23);

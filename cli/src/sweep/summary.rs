@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 
 use super::seed::SeedRange;
-use crate::scenario::report::{OPEN, UNTESTED};
+use crate::scenario::report::{UNDECIDED, UNTESTED};
 
 /// Sweep results could not be combined.
 #[derive(Debug, thiserror::Error)]
@@ -37,7 +37,7 @@ pub struct SweepSummary {
 
 #[derive(Debug, Clone, Copy, Default)]
 struct ExpectationCounts {
-    held: u64,
+    passed: u64,
     undecided: u64,
     untested: u64,
     total: u64,
@@ -57,47 +57,47 @@ impl SweepSummary {
     pub(super) fn merge_all(
         lines: impl IntoIterator<Item = Result<Self, SummaryError>>,
     ) -> Result<Self, SummaryError> {
-        let mut joined: Option<Self> = None;
-        for one in lines {
-            match &mut joined {
-                None => joined = Some(one?),
-                Some(all) => all.merge(one?)?,
+        let mut merged: Option<Self> = None;
+        for summary in lines {
+            match &mut merged {
+                None => merged = Some(summary?),
+                Some(accumulated) => accumulated.merge(summary?)?,
             }
         }
-        joined.ok_or(SummaryError::Empty)
+        merged.ok_or(SummaryError::Empty)
     }
 
     pub(super) fn parse_line(line: &[u8]) -> Result<Self, SummaryError> {
         let invalid = || {
-            let start: String =
+            let excerpt: String =
                 String::from_utf8_lossy(line).chars().take(MAX_EXCERPT_CHARS).collect();
-            SummaryError::InvalidLine(start)
+            SummaryError::InvalidLine(excerpt)
         };
         let value: Value = serde_json::from_slice(line).map_err(|_| invalid())?;
         let number = |value: &Value| value.as_u64().ok_or_else(invalid);
-        let word = |name: &str| value[name].as_str().unwrap_or_default().to_owned();
+        let string_field = |name: &str| value[name].as_str().unwrap_or_default().to_owned();
         let range =
             SeedRange { start: number(&value["range"][0])?, end: number(&value["range"][1])? };
-        let (title, digest) = (word("title"), word("text"));
+        let (title, digest) = (string_field("title"), string_field("text"));
         let seeds = BTreeMap::from([(number(&value["seed"])?, value)]);
         Ok(Self { title, digest, range, seeds, duplicates: 0 })
     }
 
-    pub(super) fn merge(&mut self, one: Self) -> Result<(), SummaryError> {
-        if one.digest != self.digest {
-            return Err(match self.title == one.title {
-                true => SummaryError::DifferentVersions { title: one.title },
-                false => SummaryError::DifferentScenarios(self.title.clone(), one.title),
+    pub(super) fn merge(&mut self, other: Self) -> Result<(), SummaryError> {
+        if other.digest != self.digest {
+            return Err(match self.title == other.title {
+                true => SummaryError::DifferentVersions { title: other.title },
+                false => SummaryError::DifferentScenarios(self.title.clone(), other.title),
             });
         }
-        self.range.start = self.range.start.min(one.range.start);
-        self.range.end = self.range.end.max(one.range.end);
-        for (seed, value) in one.seeds {
+        self.range.start = self.range.start.min(other.range.start);
+        self.range.end = self.range.end.max(other.range.end);
+        for (seed, value) in other.seeds {
             match self.seeds.get(&seed) {
                 None => drop(self.seeds.insert(seed, value)),
-                Some(before) if same_result(before, &value) => self.duplicates += 1,
-                Some(before) => {
-                    let hashes = [before, &value].map(|it| it["hash"].to_string());
+                Some(existing) if same_result(existing, &value) => self.duplicates += 1,
+                Some(existing) => {
+                    let hashes = [existing, &value].map(|it| it["hash"].to_string());
                     return Err(SummaryError::ConflictingSeed { seed, hashes });
                 }
             }
@@ -108,8 +108,8 @@ impl SweepSummary {
     /// Number of seeds in the range without a result.
     #[must_use]
     pub fn missing_count(&self) -> u64 {
-        let inside = self.seeds.range(self.range.start..self.range.end).count();
-        self.range.end - self.range.start - inside as u64
+        let present = self.seeds.range(self.range.start..self.range.end).count();
+        self.range.end - self.range.start - present as u64
     }
 
     /// The first `MAX_LISTED_SEEDS` missing seeds.
@@ -151,44 +151,44 @@ impl SweepSummary {
     }
 
     fn expectations(&self) -> BTreeMap<String, ExpectationCounts> {
-        let mut found: BTreeMap<String, ExpectationCounts> = BTreeMap::new();
+        let mut counts: BTreeMap<String, ExpectationCounts> = BTreeMap::new();
         for verdict in self.seeds.values().flat_map(|value| value["verdicts"].as_array()).flatten()
         {
             let text = verdict["text"].as_str().unwrap_or_default().to_owned();
-            let entry = found.entry(text).or_default();
-            entry.held += u64::from(verdict["holds"] == true);
+            let entry = counts.entry(text).or_default();
+            entry.passed += u64::from(verdict["holds"] == true);
             entry.undecided += u64::from(is_undecided(verdict));
             entry.untested += u64::from(verdict["outcome"] == UNTESTED);
             entry.total += 1;
         }
-        found
+        counts
     }
 
     /// The number of seeds that raised each warning, keyed by line number and message.
-    fn remarks(&self) -> BTreeMap<(u64, String), u64> {
-        let mut found = BTreeMap::new();
+    fn warnings(&self) -> BTreeMap<(u64, String), u64> {
+        let mut counts = BTreeMap::new();
         for line in self.seeds.values() {
-            for remark in line["remarks"].as_array().into_iter().flatten() {
-                let message = remark["message"].as_str().unwrap_or_default().to_owned();
-                let line_number = remark["line"].as_u64().unwrap_or_default();
-                *found.entry((line_number, message)).or_default() += 1;
+            for warning in line["remarks"].as_array().into_iter().flatten() {
+                let message = warning["message"].as_str().unwrap_or_default().to_owned();
+                let line_number = warning["line"].as_u64().unwrap_or_default();
+                *counts.entry((line_number, message)).or_default() += 1;
             }
         }
-        found
+        counts
     }
 
     /// Each metric's values, raw and formatted.
     fn metrics(&self) -> BTreeMap<String, Vec<(f64, String)>> {
-        let mut found: BTreeMap<String, Vec<(f64, String)>> = BTreeMap::new();
+        let mut metrics: BTreeMap<String, Vec<(f64, String)>> = BTreeMap::new();
         for line in self.seeds.values() {
             for (name, value) in line["metrics"].as_object().into_iter().flatten() {
-                let shown = line["shown"][name].as_str().map(str::to_owned);
-                let shown = shown.unwrap_or_else(|| value.to_string());
-                let value = value.as_f64().map(|value| (value, shown));
-                found.entry(name.clone()).or_default().extend(value);
+                let formatted = line["shown"][name].as_str().map(str::to_owned);
+                let formatted = formatted.unwrap_or_else(|| value.to_string());
+                let value = value.as_f64().map(|value| (value, formatted));
+                metrics.entry(name.clone()).or_default().extend(value);
             }
         }
-        found
+        metrics
     }
 }
 
@@ -225,27 +225,27 @@ fn is_truncated(seed: &Value) -> bool {
 }
 
 fn is_undecided(verdict: &Value) -> bool {
-    verdict["holds"].is_null() || verdict["outcome"] == OPEN
+    verdict["holds"].is_null() || verdict["outcome"] == UNDECIDED
 }
 
 /// Ignores `range`, which may differ between sweeps.
-fn same_result(one: &Value, other: &Value) -> bool {
+fn same_result(left: &Value, right: &Value) -> bool {
     let without_range = |value: &Value| {
         let mut value = value.clone();
         value["range"] = Value::Null;
         value
     };
-    without_range(one) == without_range(other)
+    without_range(left) == without_range(right)
 }
 
 #[cfg(test)]
 pub(super) mod tests {
     use super::*;
-    use crate::error::describe;
+    use crate::error::format_chain;
     use serde_json::json;
 
     /// A minimal `sweep --json` record for one seed.
-    pub(in crate::sweep) fn line(seed: u64, holds: bool) -> String {
+    pub(in crate::sweep) fn seed_record(seed: u64, holds: bool) -> String {
         json!({
             "title": "t", "text": "a1", "range": [1, 5], "seed": seed, "holds": holds,
             "verdicts": [{ "text": "expect lost = 0", "holds": holds }], "metrics": { "lost": seed },
@@ -255,57 +255,61 @@ pub(super) mod tests {
 
     #[test]
     fn merges_parts_and_reports_missing_seeds() {
-        let lines = [line(1, true), line(4, false), line(2, true)];
+        let lines = [seed_record(1, true), seed_record(4, false), seed_record(2, true)];
         let summary = SweepSummary::from_lines(lines.iter().map(String::as_str)).unwrap();
         assert_eq!((summary.failing(), summary.missing()), (vec![4], vec![3]));
         assert!(summary.render().contains("2 of 3  expect lost = 0"), "{}", summary.render());
-        assert!(
-            summary.render().contains("lost: min 1, median 2, max 4"),
-            "{}",
-            summary.render()
-        );
+        assert!(summary.render().contains("lost: min 1, median 2, max 4"), "{}", summary.render());
     }
 
     #[test]
     fn untested_invariant_neither_passes_nor_fails() {
-        let untested = |seed, other: &str| {
+        let untested = |seed, outcome: &str| {
             json!({
                 "title": "t", "text": "a1", "range": [1, 5], "seed": seed, "holds": false, "truncated": null,
                 "verdicts": [
-                    { "text": "expect lost = 0", "holds": other == "holds", "outcome": other },
+                    { "text": "expect lost = 0", "holds": outcome == "holds", "outcome": outcome },
                     { "text": "expect fresh", "holds": false, "outcome": "untested" },
                 ],
             })
             .to_string()
         };
-        let lines = [line(1, true), untested(2, "holds"), untested(3, "fails"), line(4, true)];
+        let lines = [
+            seed_record(1, true),
+            untested(2, "holds"),
+            untested(3, "fails"),
+            seed_record(4, true),
+        ];
         let summary = SweepSummary::from_lines(lines.iter().map(String::as_str)).unwrap();
         assert_eq!((summary.failing(), summary.untested()), (vec![3], vec![2]));
-        let shown = summary.render();
-        assert!(shown.contains("4 seeds, 2 passed, 1 failed, 1 untested"), "{shown}");
-        assert!(shown.contains("0 of 2  expect fresh (2 untested)"), "{shown}");
-        assert!(shown.contains("failing seeds: 3") && shown.contains("untested invariant: 2"), "{shown}");
-        assert!(shown.contains("3 of 4  expect lost = 0\n"), "{shown}");
+        let formatted = summary.render();
+        assert!(formatted.contains("4 seeds, 2 passed, 1 failed, 1 untested"), "{formatted}");
+        assert!(formatted.contains("0 of 2  expect fresh (2 untested)"), "{formatted}");
+        assert!(
+            formatted.contains("failing seeds: 3") && formatted.contains("untested invariant: 2"),
+            "{formatted}"
+        );
+        assert!(formatted.contains("3 of 4  expect lost = 0\n"), "{formatted}");
     }
 
     #[test]
     fn truncated_run_is_undecided() {
-        let truncated = line(3, true).replace(r#""holds":true"#, r#""holds":null"#);
+        let truncated = seed_record(3, true).replace(r#""holds":true"#, r#""holds":null"#);
         let truncated = truncated.replacen('{', r#"{"truncated":"event limit reached","#, 1);
-        let lines = [line(1, true), truncated];
+        let lines = [seed_record(1, true), truncated];
         let summary = SweepSummary::from_lines(lines.iter().map(String::as_str)).unwrap();
         assert_eq!((summary.undecided(), summary.truncated()), (vec![3], vec![3]));
         assert!(summary.failing().is_empty() && !summary.all_passed());
-        let shown = summary.render();
-        assert!(shown.contains("2 seeds, 1 passed, 0 failed, 1 undecided\n"), "{shown}");
-        assert!(shown.contains("1 truncated: 3"), "{shown}");
-        assert!(shown.contains("undecided seeds: 3"), "{shown}");
-        assert!(shown.contains("1 of 2  expect lost = 0 (1 undecided)"), "{shown}");
+        let formatted = summary.render();
+        assert!(formatted.contains("2 seeds, 1 passed, 0 failed, 1 undecided\n"), "{formatted}");
+        assert!(formatted.contains("1 truncated: 3"), "{formatted}");
+        assert!(formatted.contains("undecided seeds: 3"), "{formatted}");
+        assert!(formatted.contains("1 of 2  expect lost = 0 (1 undecided)"), "{formatted}");
     }
 
     #[test]
     fn serializes_to_json() {
-        let lines = [line(1, true), line(3, false)];
+        let lines = [seed_record(1, true), seed_record(3, false)];
         let summary = SweepSummary::from_lines(lines.iter().map(String::as_str)).unwrap();
         let output = summary.json();
         assert_eq!((&output["seeds"], &output["held"]), (&json!(2), &json!(1)));
@@ -317,20 +321,23 @@ pub(super) mod tests {
 
     #[test]
     fn rejects_different_scenario_versions() {
-        let other = line(2, true).replace("a1", "b2");
-        let output =
-            describe(&SweepSummary::from_lines([line(1, true).as_str(), &other]).unwrap_err());
+        let other = seed_record(2, true).replace("a1", "b2");
+        let output = format_chain(
+            &SweepSummary::from_lines([seed_record(1, true).as_str(), &other]).unwrap_err(),
+        );
         assert_eq!(output, "the results come from two versions of the scenario `t`");
     }
 
     #[test]
     fn failure_before_truncation_counts() {
-        let truncated = line(3, false).replacen('{', r#"{"truncated":"event limit reached","#, 1);
-        let open = serde_json::json!({
+        let truncated =
+            seed_record(3, false).replacen('{', r#"{"truncated":"event limit reached","#, 1);
+        let undecided = serde_json::json!({
             "title": "t", "text": "a1", "range": [1, 5], "seed": 2, "holds": false,
-            "verdicts": [{ "text": "expect linearizable", "holds": false, "outcome": OPEN }],
+            "verdicts": [{ "text": "expect linearizable", "holds": false, "outcome": UNDECIDED }],
         });
-        let summary = SweepSummary::from_lines([truncated.as_str(), &open.to_string()]).unwrap();
+        let summary =
+            SweepSummary::from_lines([truncated.as_str(), &undecided.to_string()]).unwrap();
         assert_eq!((summary.failing(), summary.truncated()), (vec![3], vec![3]));
         // An exhausted checker budget is not a failure.
         assert_eq!(summary.undecided(), [2]);
@@ -338,14 +345,15 @@ pub(super) mod tests {
 
     #[test]
     fn rejects_conflicting_or_invalid_records() {
-        let twice = [line(1, true), line(1, false)];
-        let output =
-            describe(&SweepSummary::from_lines(twice.iter().map(String::as_str)).unwrap_err());
+        let conflicting = [seed_record(1, true), seed_record(1, false)];
+        let output = format_chain(
+            &SweepSummary::from_lines(conflicting.iter().map(String::as_str)).unwrap_err(),
+        );
         assert!(output.contains("seed 1 has conflicting results"), "{output}");
-        let other = line(2, true).replace("a1", "b2");
-        assert!(SweepSummary::from_lines([line(1, true).as_str(), other.as_str()]).is_err());
+        let other = seed_record(2, true).replace("a1", "b2");
+        assert!(SweepSummary::from_lines([seed_record(1, true).as_str(), other.as_str()]).is_err());
         assert!(SweepSummary::from_lines(["{}"]).is_err() && SweepSummary::from_lines([]).is_err());
-        let output = describe(&SweepSummary::from_lines(["title  Four shards"]).unwrap_err());
+        let output = format_chain(&SweepSummary::from_lines(["title  Four shards"]).unwrap_err());
         assert!(output.contains("sweep --json`, found `title  Four shards"), "{output}");
     }
 }

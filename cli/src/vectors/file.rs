@@ -58,32 +58,32 @@ impl VectorFile {
 
     /// Checks every vector in this process.
     pub fn check(&self) -> Result<VectorReport, VectorError> {
-        self.grade(&self.requests().iter().map(|it| oracle::answer(it)).collect::<Vec<_>>())
+        self.tally(&self.requests().iter().map(|it| oracle::check_vector(it)).collect::<Vec<_>>())
     }
 
     /// Tallies the responses to [`Self::requests`]. Fails if no vector was recognized.
-    pub fn grade(&self, answers: &[String]) -> Result<VectorReport, VectorError> {
+    pub fn tally(&self, responses: &[String]) -> Result<VectorReport, VectorError> {
         let entries = self.entries();
-        let mut count = VectorReport { vectors: self.vectors.len(), ..VectorReport::default() };
+        let mut report = VectorReport { vectors: self.vectors.len(), ..VectorReport::default() };
         let mut unknown = 0;
-        for (entry, answer) in entries.iter().zip(answers) {
-            match answer.strip_prefix("ok ").and_then(|fields| fields.parse::<u64>().ok()) {
-                Some(fields) => count.fields += fields,
+        for (entry, response) in entries.iter().zip(responses) {
+            match response.strip_prefix("ok ").and_then(|fields| fields.parse::<u64>().ok()) {
+                Some(fields) => report.fields += fields,
                 None => {
-                    unknown += usize::from(answer.starts_with("unknown"));
+                    unknown += usize::from(response.starts_with("unknown"));
                     let entry = if entry.is_null() { &self.header } else { entry };
-                    count.failures.push(format!("{answer}\n    {entry}"));
+                    report.failures.push(format!("{response}\n    {entry}"));
                 }
             }
         }
-        if unknown == entries.len() || answers.len() != entries.len() {
-            let why = answers.first().map_or("no response", String::as_str);
+        if unknown == entries.len() || responses.len() != entries.len() {
+            let first_response = responses.first().map_or("no response", String::as_str);
             return Err(VectorError::Unrecognized {
                 path: self.path.clone(),
-                first_response: why.into(),
+                first_response: first_response.into(),
             });
         }
-        Ok(count)
+        Ok(report)
     }
 
     fn name(&self) -> String {

@@ -61,5 +61,5 @@ pub fn vectors(args: &VectorsArgs) -> Result<bool, VectorError> {
 
 /// Expands directories to their `.json` files.
 pub fn files(paths: &[PathBuf]) -> Result<Vec<PathBuf>, fs::FileError> {
-    fs::expand(paths, &["json"])
+    fs::expand_dirs(paths, &["json"])
 }

@@ -20,7 +20,7 @@ const BINARY: &str = env!("CARGO_BIN_EXE_shardlab");
 const SEEDS: &str = "1..50";
 
 /// Creates a fresh directory that contains only the scenario.
-fn folder(name: &str) -> PathBuf {
+fn create_work_dir(name: &str) -> PathBuf {
     let folder = crate::scratch().join("deploy").join(name);
     drop(std::fs::remove_dir_all(&folder));
     fs::write(&folder.join("scenario.lab"), SCENARIO).expect("the scenario is writable");
@@ -32,7 +32,12 @@ fn read_deploy_file(name: &str) -> String {
 }
 
 /// Runs a program in a clean environment with `shardlab` on the path.
-fn shell(folder: &Path, program: &str, arguments: &[&str], variables: &[(&str, String)]) -> Output {
+fn run_program(
+    folder: &Path,
+    program: &str,
+    arguments: &[&str],
+    variables: &[(&str, String)],
+) -> Output {
     let bin_dir = Path::new(BINARY).parent().expect("the binary has a parent directory").display();
     let mut command = Command::new(program);
     command.args(arguments).current_dir(folder).env_clear();
@@ -47,27 +52,27 @@ fn assert_success(output: &Output) {
 
 /// Returns standard output and the exit code.
 fn shardlab(folder: &Path, arguments: &[&str]) -> (String, Option<i32>) {
-    let output = shell(folder, BINARY, arguments, &[]);
+    let output = run_program(folder, BINARY, arguments, &[]);
     (String::from_utf8_lossy(&output.stdout).into_owned(), output.status.code())
 }
 
 /// The result files in a directory, one per sweep part.
-fn parts(folder: &Path) -> Vec<String> {
-    let found = fs::expand(&[folder], &["jsonl"]).expect("result files").into_iter();
+fn part_files(folder: &Path) -> Vec<String> {
+    let found = fs::expand_dirs(&[folder], &["jsonl"]).expect("result files").into_iter();
     found.map(|file| file.display().to_string()).collect()
 }
 
 /// Some seeds of the scenario fail on purpose.
 fn assert_merge_matches_full_sweep(folder: &Path, count: usize) {
-    let (whole, code) = shardlab(folder, &["sweep", "scenario.lab", "--seeds", SEEDS]);
-    let counts = whole.split("\n\n#").next().unwrap_or_default();
-    assert!(counts.contains("49 seeds") && code == Some(1), "{whole}");
-    let parts = parts(folder);
+    let (full_output, code) = shardlab(folder, &["sweep", "scenario.lab", "--seeds", SEEDS]);
+    let counts = full_output.split("\n\n#").next().unwrap_or_default();
+    assert!(counts.contains("49 seeds") && code == Some(1), "{full_output}");
+    let parts = part_files(folder);
     assert_eq!(parts.len(), count);
     let mut arguments = vec!["merge"];
     arguments.extend(parts.iter().map(String::as_str));
-    let (joined, code) = shardlab(folder, &arguments);
-    assert_eq!((joined.trim_end(), code), (counts.trim_end(), Some(1)));
+    let (merged_output, code) = shardlab(folder, &arguments);
+    assert_eq!((merged_output.trim_end(), code), (counts.trim_end(), Some(1)));
 }
 
 fn number_after(text: &str, marker: &str) -> u64 {
@@ -86,8 +91,8 @@ fn folded_block_after(text: &str, marker: &str) -> String {
 }
 
 #[test]
-fn pods_of_a_job_share_a_sweep() {
-    let (folder, job) = (folder("job"), read_deploy_file("job.yaml"));
+fn kubernetes_job_matches_full_sweep() {
+    let (folder, job) = (create_work_dir("job"), read_deploy_file("job.yaml"));
     let count = number_after(&job, "completions: ");
     let declared = number_after(&job, "SHARDLAB_PART_COUNT\n              value: \"");
     assert_eq!(count, declared, "SHARDLAB_PART_COUNT must equal the Job's completions");
@@ -101,7 +106,7 @@ fn pods_of_a_job_share_a_sweep() {
             ("SHARDLAB_PART_COUNT", declared.to_string()),
             ("SEEDS", seeds.to_owned()),
         ];
-        shell(&folder, "sh", &["-c", &command], &variables)
+        run_program(&folder, "sh", &["-c", &command], &variables)
     };
     (0..count).for_each(|index| assert_success(&pod(index, SEEDS)));
     assert_merge_matches_full_sweep(&folder, count as usize);
@@ -112,15 +117,15 @@ fn pods_of_a_job_share_a_sweep() {
 
 #[test]
 fn slurm_array_supports_resubmission() {
-    let (folder, script) = (folder("slurm"), read_deploy_file("array.sbatch"));
+    let (folder, script) = (create_work_dir("slurm"), read_deploy_file("array.sbatch"));
     let last = number_after(&script, "--array=0-");
     let count = number_after(&script, "SHARDLAB_PART_COUNT=");
     assert_eq!(last + 1, count, "SHARDLAB_PART_COUNT must equal the array size");
     let path = crate::root().join("deploy/array.sbatch").display().to_string();
     let task = |id: u64, min: u64, max: u64, count: u64| {
         let variables = [("ID", id), ("MIN", min), ("MAX", max), ("COUNT", count), ("STEP", 1)];
-        let variables = variables.map(|(end, value)| {
-            let name: &str = match end {
+        let variables = variables.map(|(suffix, value)| {
+            let name: &str = match suffix {
                 "ID" => "SLURM_ARRAY_TASK_ID",
                 "MIN" => "SLURM_ARRAY_TASK_MIN",
                 "MAX" => "SLURM_ARRAY_TASK_MAX",
@@ -129,7 +134,7 @@ fn slurm_array_supports_resubmission() {
             };
             (name, value.to_string())
         });
-        assert_success(&shell(
+        assert_success(&run_program(
             &folder,
             "bash",
             &[&path, "scenario.lab", SEEDS, "parts"],
@@ -140,10 +145,10 @@ fn slurm_array_supports_resubmission() {
     assert_merge_matches_full_sweep(&folder, count as usize);
     // Simulate two killed tasks: one in the middle of a line, one before any output.
     let file = |id: u64| folder.join(format!("parts/part-{id}.jsonl"));
-    let half = fs::read(&file(3)).expect("the result file exists");
-    fs::write(&file(3), &half[..half.len() / 2]).expect("the file is writable");
+    let contents = fs::read(&file(3)).expect("the result file exists");
+    fs::write(&file(3), &contents[..contents.len() / 2]).expect("the file is writable");
     fs::write(&file(7), "").expect("the file is writable");
-    let files = parts(&folder);
+    let files = part_files(&folder);
     let mut merge = vec!["merge"];
     merge.extend(files.iter().map(String::as_str));
     let (stdout, _) = shardlab(&folder, &merge);
@@ -154,8 +159,8 @@ fn slurm_array_supports_resubmission() {
 }
 
 #[test]
-fn jobs_of_a_matrix_share_a_sweep() {
-    let (folder, workflow) = (folder("matrix"), read_deploy_file("sweep.yml"));
+fn github_matrix_matches_full_sweep() {
+    let (folder, workflow) = (create_work_dir("matrix"), read_deploy_file("sweep.yml"));
     for declared in ["INDEX: ${{ strategy.job-index }}", "COUNT: ${{ strategy.job-total }}"] {
         assert!(workflow.contains(&format!("SHARDLAB_PART_{declared}")), "no {declared}");
     }
@@ -170,33 +175,35 @@ fn jobs_of_a_matrix_share_a_sweep() {
             ("SCENARIO", "scenario.lab".to_owned()),
             ("SEEDS", SEEDS.to_owned()),
         ];
-        assert_success(&shell(&folder, "bash", &["-e", "-c", &command], &variables));
+        assert_success(&run_program(&folder, "bash", &["-e", "-c", &command], &variables));
     }
     assert_merge_matches_full_sweep(&folder, count);
 }
 
 #[test]
 fn part_flag_overrides_environment_and_conflicts_fail() {
-    let folder = folder("explicit-part");
+    let folder = create_work_dir("explicit-part");
     let sweep = ["sweep", "scenario.lab", "--seeds", SEEDS, "--json"];
-    let four = [("CI_NODE_INDEX", "2".to_owned()), ("CI_NODE_TOTAL", "4".to_owned())];
+    let gitlab_env = [("CI_NODE_INDEX", "2".to_owned()), ("CI_NODE_TOTAL", "4".to_owned())];
     let lines = |output: &Output| output.stdout.iter().filter(|byte| **byte == b'\n').count();
-    let detected = shell(&folder, BINARY, &sweep, &four);
+    let detected = run_program(&folder, BINARY, &sweep, &gitlab_env);
     assert_eq!(lines(&detected), 12);
     let stderr = String::from_utf8_lossy(&detected.stderr);
     assert!(
         stderr.contains("part 2/4 of the seeds, selected by CI_NODE_INDEX=2 CI_NODE_TOTAL=4"),
         "{stderr}"
     );
-    let explicit = shell(&folder, BINARY, &[&sweep[..], &["--part", "1/1"]].concat(), &four);
+    let explicit =
+        run_program(&folder, BINARY, &[&sweep[..], &["--part", "1/1"]].concat(), &gitlab_env);
     assert_eq!(lines(&explicit), 49);
-    let mut both = four.to_vec();
-    both.extend([("JOB_COMPLETION_INDEX", "2".into()), ("SHARDLAB_PART_COUNT", "4".into())]);
-    let refused = shell(&folder, BINARY, &sweep, &both);
-    let stderr = String::from_utf8_lossy(&refused.stderr);
+    let mut conflicting_env = gitlab_env.to_vec();
+    conflicting_env
+        .extend([("JOB_COMPLETION_INDEX", "2".into()), ("SHARDLAB_PART_COUNT", "4".into())]);
+    let rejected = run_program(&folder, BINARY, &sweep, &conflicting_env);
+    let stderr = String::from_utf8_lossy(&rejected.stderr);
     assert!(
         stderr.contains("JOB_COMPLETION_INDEX=2") && stderr.contains("selects part 2/4"),
         "{stderr}"
     );
-    assert_eq!(refused.status.code(), Some(2));
+    assert_eq!(rejected.status.code(), Some(2));
 }

@@ -9,7 +9,8 @@ use shardlab_cli::fs;
 use shardlab_test_scale::report_skipped;
 
 fn check(kind: &str, text: &str, budget: u64) -> Value {
-    serde_json::from_str(&oracle::judge(kind, text.as_bytes(), budget)).expect("the report is JSON")
+    serde_json::from_str(&oracle::check_history(kind, text.as_bytes(), budget))
+        .expect("the report is JSON")
 }
 
 #[test]
@@ -30,19 +31,20 @@ fn reports_minimal_counterexample() {
     let report = check("etcd", &text, u64::MAX);
     assert_eq!(report["culprit"]["line"], 106);
     // `smallest` is the minimal counterexample, and `told` is an operation's description.
-    let smallest: Vec<&str> = report["smallest"]
+    let counterexample: Vec<&str> = report["smallest"]
         .as_array()
         .expect("a JSON array")
         .iter()
         .filter_map(|it| it["told"].as_str())
         .collect();
-    assert_eq!(smallest, ["put 1", "put 2", "get 1"]);
+    assert_eq!(counterexample, ["put 1", "put 2", "get 1"]);
 }
 
 #[test]
 fn exhausted_budget_yields_unknown() {
     let text = fs::read(
-        &crate::root().join("tests/golden/histories/etcd.yes.timed_out_write_takes_effect_later.log"),
+        &crate::root()
+            .join("tests/golden/histories/etcd.yes.timed_out_write_takes_effect_later.log"),
     );
     let text = text.expect("the golden file exists");
     assert_eq!(check("etcd", &text, 1)["verdict"], "unknown");
@@ -53,16 +55,16 @@ fn exhausted_budget_yields_unknown() {
 fn checks_fifty_megabyte_history() {
     use std::fmt::Write as _;
     let mut text = String::new();
-    let mut at = 0;
+    let mut index = 0;
     while text.len() < 50_000_000 {
-        let (process, key, value) = (at % 40, at / 40 % 1_000, at);
+        let (process, key, value) = (index % 40, index / 40 % 1_000, index);
         for kind in ["invoke", "ok"] {
             let _ = writeln!(
                 text,
                 "{{\"process\": {process}, \"type\": \"{kind}\", \"f\": \"put\", \"key\": \"k{key}\", \"value\": {value}}}"
             );
         }
-        at += 1;
+        index += 1;
     }
     let start = Instant::now();
     assert_eq!(check("jepsen", &text, u64::MAX)["verdict"], "linearizable");
@@ -70,7 +72,7 @@ fn checks_fifty_megabyte_history() {
 }
 
 /// Runs `shardlab check` and returns its exit code and combined output.
-fn command(arguments: &[&str]) -> (Option<i32>, String) {
+fn run_check(arguments: &[&str]) -> (Option<i32>, String) {
     let mut command = Command::new(env!("CARGO_BIN_EXE_shardlab"));
     let output = command.arg("check").args(arguments).output().expect("the binary runs");
     let printed = [output.stdout, output.stderr].concat();
@@ -81,7 +83,7 @@ fn golden(name: &str) -> String {
     crate::root().join("tests/golden/histories").join(name).display().to_string()
 }
 
-fn scratch(name: &str, content: &str) -> String {
+fn write_temp_file(name: &str, content: &str) -> String {
     let file: PathBuf = crate::scratch().join("histories").join(name);
     fs::write(&file, content).expect("the file is writable");
     file.display().to_string()
@@ -89,51 +91,61 @@ fn scratch(name: &str, content: &str) -> String {
 
 #[test]
 fn exit_status_reflects_verdict() {
-    let yes = golden("etcd.yes.timed_out_write_takes_effect_later.log");
-    let no = golden("etcd.no.stale_read.log");
-    assert_eq!(command(&["etcd", &yes]).0, Some(0));
-    let (code, printed) = command(&["etcd", &yes, &no, "--explain"]);
+    let valid = golden("etcd.yes.timed_out_write_takes_effect_later.log");
+    let invalid = golden("etcd.no.stale_read.log");
+    assert_eq!(run_check(&["etcd", &valid]).0, Some(0));
+    let (code, printed) = run_check(&["etcd", &valid, &invalid, "--explain"]);
     assert_eq!(code, Some(1));
     assert!(
         printed.contains("line 6: get 1 cannot be linearized") && printed.contains("put 2"),
         "{printed}"
     );
-    assert_eq!(command(&["etcd", &no, "--expect", "no"]).0, Some(0));
-    assert_eq!(command(&["etcd", &yes, &no, "--expect", "no"]).0, Some(1));
-    assert_eq!(command(&["etcd", &yes, "--budget", "1"]).0, Some(1), "unknown must not count as valid");
-    assert_eq!(command(&["etcd", &no, "--budget", "1", "--expect", "no"]).0, Some(1), "unknown must not count as invalid");
-    let (code, printed) = command(&["etcd", &yes, "--json"]);
+    assert_eq!(run_check(&["etcd", &invalid, "--expect", "no"]).0, Some(0));
+    assert_eq!(run_check(&["etcd", &valid, &invalid, "--expect", "no"]).0, Some(1));
+    assert_eq!(
+        run_check(&["etcd", &valid, "--budget", "1"]).0,
+        Some(1),
+        "unknown must not count as valid"
+    );
+    assert_eq!(
+        run_check(&["etcd", &invalid, "--budget", "1", "--expect", "no"]).0,
+        Some(1),
+        "unknown must not count as invalid"
+    );
+    let (code, printed) = run_check(&["etcd", &valid, "--json"]);
     let line: Value = serde_json::from_str(&printed).expect("a line of JSON");
     assert_eq!((code, &line["operations"]), (Some(0), &Value::from(5)));
 }
 
 #[test]
 fn malformed_history_exits_2_with_location() {
-    let torn = scratch(
+    let torn = write_temp_file(
         "torn.log",
         "INFO  jepsen.util - 3\t:invoke\t:read\tnil\nINFO  jepsen.util - 3\t:o",
     );
-    let twice = scratch(
+    let duplicate_completion = write_temp_file(
         "twice.edn",
         "{:process 0, :type :invoke, :f :write, :value 1}
 {:process 0, :type :ok, :f :write, :value 1}
 {:process 0, :type :ok, :f :write, :value 1}
 ",
     );
-    let cycle =
-        scratch("cycle.json", r#"[{"process": 0, "type": "invoke", "value": [["append", 1, 1]]}]"#);
+    let cycle = write_temp_file(
+        "cycle.json",
+        r#"[{"process": 0, "type": "invoke", "value": [["append", 1, 1]]}]"#,
+    );
     for (kind, file, location) in [
         ("etcd", torn.as_str(), "torn.log:2"),
-        ("knossos-cas", &twice, "twice.edn:3"),
-        ("etcd", &scratch("empty.log", ""), "empty.log:1"),
+        ("knossos-cas", &duplicate_completion, "twice.edn:3"),
+        ("etcd", &write_temp_file("empty.log", ""), "empty.log:1"),
         ("elle", &cycle, "cycles"),
         ("etcd", "/there/is/no/such.log", "such.log"),
     ] {
-        let (code, printed) = command(&[kind, file]);
+        let (code, printed) = run_check(&[kind, file]);
         assert_eq!(code, Some(2), "{printed}");
         assert!(printed.contains(location), "{printed}");
     }
-    assert_eq!(command(&["unknown-format", &torn]).0, Some(2));
+    assert_eq!(run_check(&["unknown-format", &torn]).0, Some(2));
 }
 
 #[test]
@@ -153,7 +165,7 @@ fn finds_anomalies_in_elle_histories() {
     ] {
         let kind = if file.starts_with("rw") { "elle-register" } else { "elle-append" };
         let path = folder.join(format!("{file}.json")).display().to_string();
-        let (_, printed) = command(&[kind, &path, "--json"]);
+        let (_, printed) = run_check(&[kind, &path, "--json"]);
         let report: Value = serde_json::from_str(&printed).expect("the report is JSON");
         let found = report["anomalies"].as_array().expect("a JSON array");
         for name in expected {
@@ -167,7 +179,7 @@ fn finds_anomalies_in_elle_histories() {
 fn closed_pipe_does_not_panic() {
     let (reader, writer) = std::io::pipe().expect("a pipe");
     drop(reader);
-    let mut words = Command::new(env!("CARGO_BIN_EXE_shardlab"));
-    let output = words.arg("keywords").stdout(writer).output().expect("the binary runs");
+    let mut command = Command::new(env!("CARGO_BIN_EXE_shardlab"));
+    let output = command.arg("keywords").stdout(writer).output().expect("the binary runs");
     assert!(output.status.success() && output.stderr.is_empty(), "{output:?}");
 }

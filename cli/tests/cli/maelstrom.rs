@@ -4,10 +4,10 @@ use std::io::{BufRead, BufReader, Write};
 use std::process::{Command, Stdio};
 
 /// Runs `shardlab maelstrom` without partitions and returns its exit code and standard output.
-fn route(arguments: &str) -> (Option<i32>, String) {
-    let all = format!("maelstrom --rate 300 --partition-interval 0 {arguments}");
+fn run_maelstrom(arguments: &str) -> (Option<i32>, String) {
+    let command_line = format!("maelstrom --rate 300 --partition-interval 0 {arguments}");
     let output = Command::new(env!("CARGO_BIN_EXE_shardlab"))
-        .args(all.split(' '))
+        .args(command_line.split(' '))
         .output()
         .expect("the binary starts");
     (output.status.code(), String::from_utf8_lossy(&output.stdout).into_owned())
@@ -18,18 +18,18 @@ fn transactions_through_the_log_are_strictly_serializable_and_local_reads_are_no
     std::thread::scope(|scope| {
         for workload in ["txn-list-append", "txn-rw-register"] {
             scope.spawn(move || {
-                let (code, stdout) = route(&format!("--seconds 2 --workload {workload}"));
+                let (code, stdout) = run_maelstrom(&format!("--seconds 2 --workload {workload}"));
                 assert_eq!(code, Some(0), "{stdout}");
             });
         }
         // Runs use wall-clock time and may not produce a stale read, so retry.
-        let is_caught = |_| {
-            let (code, stdout) = route(
+        let finds_anomaly = |_| {
+            let (code, stdout) = run_maelstrom(
                 "--seconds 2 --workload txn-list-append --keys 1 --nodes 5 --clients 20 -- --reads local",
             );
             code == Some(1) && stdout.contains("G-single-item-")
         };
-        assert!((0..5).any(is_caught));
+        assert!((0..5).any(finds_anomaly));
     });
 }
 
@@ -42,7 +42,7 @@ fn migration_preserves_linearizability() {
                 "--seconds {seconds} --nodes 4 --move-interval 0.1 --loss 1 -- --shards 4 \
                  --strategy {strategy} --snapshot-bytes 2000"
             );
-            let (code, stdout) = route(&arguments);
+            let (code, stdout) = run_maelstrom(&arguments);
             assert!(stdout.lines().any(|line| line == "linearizable"), "{stdout}");
             // Require at least one successful operation.
             code == Some(0) && !stdout.contains(": 0 ok")
@@ -61,10 +61,11 @@ fn sharded_store_rejects_single_op_transactions() {
         r#""type": "init", "msg_id": 1, "node_id": "n1", "node_ids": ["n1"]"#,
         r#""type": "txn", "msg_id": 2, "txn": [["r", 1, null]]"#,
     ] {
-        writeln!(input, r#"{{"src": "c1", "dest": "n1", "body": {{{body}}}}}"#).expect("stdin is open");
+        writeln!(input, r#"{{"src": "c1", "dest": "n1", "body": {{{body}}}}}"#)
+            .expect("stdin is open");
     }
     let mut lines = BufReader::new(node.stdout.take().expect("stdout is piped")).lines();
-    let answer = lines.find(|it| it.as_ref().is_ok_and(|it| it.contains(r#""in_reply_to":2"#)));
+    let reply = lines.find(|it| it.as_ref().is_ok_and(|it| it.contains(r#""in_reply_to":2"#)));
     drop((node.kill(), node.wait()));
-    assert!(answer.expect("the node replies").unwrap().contains("transactions are not supported"));
+    assert!(reply.expect("the node replies").unwrap().contains("transactions are not supported"));
 }

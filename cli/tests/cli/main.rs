@@ -4,8 +4,8 @@ mod deploy;
 mod errors;
 mod histories;
 mod maelstrom;
+mod raft_tests;
 mod reference;
-mod tables;
 mod vectors;
 
 use std::path::Path;

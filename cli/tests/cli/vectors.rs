@@ -12,8 +12,8 @@ fn golden() -> String {
 /// Returns the number of vectors and the failure messages.
 fn check(content: &str) -> Result<(usize, Vec<String>), VectorError> {
     let file = VectorFile::parse(Path::new("some.json"), content)?;
-    let count = file.check()?;
-    Ok((count.vectors, count.failures))
+    let report = file.check()?;
+    Ok((report.vectors, report.failures))
 }
 
 #[test]
@@ -26,7 +26,7 @@ fn golden_vectors_pass() {
 #[test]
 fn detects_wrong_values() {
     let golden = golden();
-    for (right, wrong) in [
+    for (original, replacement) in [
         ("629942693e10f867", "629942693e10f868"),
         ("\"-6017608668500074083\", \"raw", "\"-6017608668500074082\", \"raw"),
         ("58332598431525814501020785164969033090", "58332598431525814501020785164969033091"),
@@ -54,8 +54,9 @@ fn detects_wrong_values() {
         ("6384BA69", "6384BA70"),
         ("0x31C3", "0x31C4"),
     ] {
-        let (_, failures) = check(&golden.replacen(right, wrong, 1)).expect("a valid vector file");
-        assert_eq!(failures.len(), 1, "{wrong}: {failures:#?}");
+        let (_, failures) =
+            check(&golden.replacen(original, replacement, 1)).expect("a valid vector file");
+        assert_eq!(failures.len(), 1, "{replacement}: {failures:#?}");
     }
 }
 
@@ -90,13 +91,17 @@ fn rejects_malformed_files() {
 
 #[test]
 fn ketama_handles_extreme_weights() {
-    let ring = |memory: &str| {
+    let failure_count = |weight: &str| {
         let text = format!(
-            r#"{{"vectors": [{{"servers": {{"a": {memory}, "b": {memory}}}, "points": 1}}]}}"#
+            r#"{{"vectors": [{{"servers": {{"a": {weight}, "b": {weight}}}, "points": 1}}]}}"#
         );
         check(&text).map(|(_, failures)| failures.len())
     };
-    for memory in ["0", "1", "9223372036854775807", "18446744073709551615"] {
-        assert_eq!(ring(memory).unwrap(), 1, "weight {memory}: only the point count should mismatch");
+    for weight in ["0", "1", "9223372036854775807", "18446744073709551615"] {
+        assert_eq!(
+            failure_count(weight).unwrap(),
+            1,
+            "weight {weight}: only the point count should mismatch"
+        );
     }
 }

@@ -59,11 +59,11 @@ impl ExecutionBudget {
     /// Accounts for processed rows; returns false if the computation must stop.
     #[must_use]
     pub fn charge(&self, new_rows: u32) -> bool {
-        let (before, now) = (self.rows.load(Relaxed), (self.clock)(new_rows));
-        if before == 0 {
+        let (previous_rows, now) = (self.rows.load(Relaxed), (self.clock)(new_rows));
+        if previous_rows == 0 {
             self.started_ms.store(now, Relaxed);
         }
-        let rows = before.saturating_add(new_rows);
+        let rows = previous_rows.saturating_add(new_rows);
         self.rows.store(rows, Relaxed);
         let elapsed = now.wrapping_sub(self.started_ms.load(Relaxed));
         let limit = if rows > ROW_THRESHOLD { SOFT_LIMIT_MS } else { HARD_LIMIT_MS };

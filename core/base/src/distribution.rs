@@ -9,24 +9,27 @@ use crate::time::MAX_COMPUTED_MICROS;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DelayDistribution {
     Constant(Duration),
-    Uniform(Duration, Duration),
+    Uniform {
+        low: Duration,
+        high: Duration,
+    },
     /// Clamped at zero.
     Normal {
         mean: Duration,
-        deviation: Duration,
+        std_dev: Duration,
     },
     /// A long-tailed distribution; `longtail` in scenarios.
-    Longtail {
+    LogNormal {
         median: Duration,
         p99: Duration,
     },
 }
 
 tagged!(DelayDistribution {
-    0 Constant(a),
-    1 Uniform(a, b),
-    2 Normal { mean, deviation },
-    3 Longtail { median, p99 },
+    0 Constant(payload),
+    1 Uniform { low, high },
+    2 Normal { mean, std_dev },
+    3 LogNormal { median, p99 },
 });
 
 impl DelayDistribution {
@@ -36,27 +39,32 @@ impl DelayDistribution {
     pub fn sample(&self, rng: &mut Rng) -> Duration {
         match *self {
             Self::Constant(delay) => delay,
-            Self::Uniform(low, high) => Duration(rng.between(low.0, high.0)),
-            Self::Normal { .. } | Self::Longtail { .. } => self.sample_gaussian(rng),
+            Self::Uniform { low, high } => Duration(rng.between(low.0, high.0)),
+            Self::Normal { .. } | Self::LogNormal { .. } => self.sample_gaussian(rng),
         }
     }
 
     /// Out of line so that `sample` stays small enough to inline.
     fn sample_gaussian(&self, rng: &mut Rng) -> Duration {
         match *self {
-            Self::Constant(_) | Self::Uniform(..) => self.median(),
-            Self::Normal { mean, deviation } => {
-                let offset = i128::from(rng.normal()) * i128::from(deviation.0) / i128::from(NORMAL_SCALE);
+            Self::Constant(_) | Self::Uniform { .. } => self.median(),
+            Self::Normal { mean, std_dev } => {
+                let offset =
+                    i128::from(rng.normal()) * i128::from(std_dev.0) / i128::from(NORMAL_SCALE);
                 Duration((i128::from(mean.0) + offset).clamp(0, i128::from(u64::MAX)) as u64)
             }
-            Self::Longtail { median, p99 } => {
+            Self::LogNormal { median, p99 } => {
                 // The 99th percentile of a normal variate is 2.326 standard deviations above the
                 // mean. Values are Q32.32 fixed point, and the factor is limited to 2^±20.
                 let log_ratio = log2(p99.0.max(1)).saturating_sub(log2(median.0.max(1)));
-                let power =
-                    i128::from(log_ratio) * i128::from(rng.normal()) * 1_000 / 2_326 / i128::from(NORMAL_SCALE);
+                let power = i128::from(log_ratio) * i128::from(rng.normal()) * 1_000
+                    / 2_326
+                    / i128::from(NORMAL_SCALE);
                 let factor = exp2(power.clamp(-(20 << 32), 20 << 32) as i64);
-                Duration(((u128::from(median.0) * u128::from(factor)) >> 32).min(MAX_COMPUTED_MICROS) as u64)
+                Duration(
+                    ((u128::from(median.0) * u128::from(factor)) >> 32).min(MAX_COMPUTED_MICROS)
+                        as u64,
+                )
             }
         }
     }
@@ -65,9 +73,9 @@ impl DelayDistribution {
     pub fn median(&self) -> Duration {
         match *self {
             Self::Constant(delay) => delay,
-            Self::Uniform(low, high) => Duration(low.0 / 2 + high.0 / 2),
+            Self::Uniform { low, high } => Duration(low.0 / 2 + high.0 / 2),
             Self::Normal { mean, .. } => mean,
-            Self::Longtail { median, .. } => median,
+            Self::LogNormal { median, .. } => median,
         }
     }
 }
@@ -78,9 +86,11 @@ mod tests {
     use alloc::vec::Vec;
 
     #[test]
-    fn a_long_tail_keeps_its_median_and_its_p99() {
-        let distribution =
-            DelayDistribution::Longtail { median: Duration::millis(10), p99: Duration::millis(80) };
+    fn log_normal_matches_median_and_p99() {
+        let distribution = DelayDistribution::LogNormal {
+            median: Duration::millis(10),
+            p99: Duration::millis(80),
+        };
         let mut rng = Rng::derive(1, 9);
         let mut samples: Vec<u64> = (0..20_000).map(|_| distribution.sample(&mut rng).0).collect();
         samples.sort_unstable();
@@ -91,12 +101,12 @@ mod tests {
     #[test]
     fn extreme_parameters_do_not_overflow() {
         let mut rng = Rng::derive(1, 1);
-        let end = Duration(u64::MAX);
+        let max = Duration(u64::MAX);
         for distribution in [
-            DelayDistribution::Uniform(Duration::ZERO, end),
-            DelayDistribution::Normal { mean: end, deviation: end },
-            DelayDistribution::Longtail { median: end, p99: end },
-            DelayDistribution::Longtail { median: Duration::ZERO, p99: Duration::ZERO },
+            DelayDistribution::Uniform { low: Duration::ZERO, high: max },
+            DelayDistribution::Normal { mean: max, std_dev: max },
+            DelayDistribution::LogNormal { median: max, p99: max },
+            DelayDistribution::LogNormal { median: Duration::ZERO, p99: Duration::ZERO },
         ] {
             for _ in 0..100 {
                 let _ = distribution.sample(&mut rng);

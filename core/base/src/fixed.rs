@@ -12,11 +12,11 @@ const ROOTS: [u64; 32] = roots();
 const fn roots() -> [u64; 32] {
     let mut roots = [0; 32];
     let mut last: u128 = 2 << 62;
-    let mut at = 0;
-    while at < 32 {
+    let mut index = 0;
+    while index < 32 {
         last = square_root(last << 62);
-        roots[at] = last as u64;
-        at += 1;
+        roots[index] = last as u64;
+        index += 1;
     }
     roots
 }
@@ -41,9 +41,9 @@ pub fn log2(number: u64) -> u64 {
     if number == 0 {
         return 0;
     }
-    let whole = 63 - number.leading_zeros();
-    let mut mantissa = number << (63 - whole);
-    let mut result = u64::from(whole);
+    let integer_part = 63 - number.leading_zeros();
+    let mut mantissa = number << (63 - integer_part);
+    let mut result = u64::from(integer_part);
     for _ in 0..32 {
         let square = u128::from(mantissa) * u128::from(mantissa);
         result <<= 1;
@@ -60,16 +60,16 @@ pub fn log2(number: u64) -> u64 {
 /// Fixed-point `2^power`, saturating on overflow.
 #[must_use]
 pub fn exp2(power: i64) -> u64 {
-    let whole = power >> 32;
+    let integer_part = power >> 32;
     let fraction = (power & 0xffff_ffff) as u64;
     let mut mantissa: u64 = 1 << 62;
-    for (at, &root) in ROOTS.iter().enumerate() {
-        if fraction >> (31 - at) & 1 == 1 {
+    for (index, &root) in ROOTS.iter().enumerate() {
+        if fraction >> (31 - index) & 1 == 1 {
             mantissa = ((u128::from(mantissa) * u128::from(root)) >> 62) as u64;
         }
     }
     // Convert from 62 to 32 fractional bits while multiplying by 2^integer_part.
-    match whole - 30 {
+    match integer_part - 30 {
         shift @ 0..=63 => {
             mantissa.checked_shl(shift as u32).filter(|_| shift < 2).unwrap_or(u64::MAX)
         }
@@ -82,8 +82,8 @@ pub fn exp2(power: i64) -> u64 {
 /// Maps uniform random bits to a fixed-point exponential variate with mean 1.
 #[must_use]
 pub fn exponential(bits: u64) -> u64 {
-    let below_one = (bits >> 11).max(1);
-    let log = (53 << 32) - log2(below_one);
+    let uniform_53_bits = (bits >> 11).max(1);
+    let log = (53 << 32) - log2(uniform_53_bits);
     ((u128::from(log) * LN_2) >> 32) as u64
 }
 
@@ -92,12 +92,15 @@ mod tests {
     use super::*;
 
     fn assert_close(fixed: u64, expected: f64) {
-        let got = fixed as f64 / ONE as f64;
-        assert!((got - expected).abs() <= expected.abs() * 1e-6 + 1e-8, "expected {expected}, found {got}");
+        let actual = fixed as f64 / ONE as f64;
+        assert!(
+            (actual - expected).abs() <= expected.abs() * 1e-6 + 1e-8,
+            "expected {expected}, found {actual}"
+        );
     }
 
     #[test]
-    fn logarithm_and_power_agree_with_the_textbook() {
+    fn log2_and_exp2_match_floating_point() {
         for number in [1_u64, 2, 3, 10, 1_000, 65_537, 1 << 40, u64::MAX] {
             assert_close(log2(number), (number as f64).log2());
         }
@@ -110,7 +113,7 @@ mod tests {
     }
 
     #[test]
-    fn exponential_waits_have_mean_one() {
+    fn exponential_variates_have_mean_one() {
         let mut rng = crate::Rng::derive(3, 3);
         let sum: u64 = (0..20_000).map(|_| exponential(rng.next_u64()) >> 16).sum();
         assert!((63_000..68_000).contains(&(sum / 20_000)), "{}", sum / 20_000);

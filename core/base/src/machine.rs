@@ -63,7 +63,7 @@ pub trait Machine: Clone + Debug + Sized {
     }
     /// A compact stand-in for the message in the trace. Its hash must cover `digest`, the digest of
     /// the send event, so that different messages still give different traces.
-    fn abridged(_message: &Self::Message, _digest: u64) -> Option<Self::Message> {
+    fn summarize_for_trace(_message: &Self::Message, _digest: u64) -> Option<Self::Message> {
         None
     }
     /// On-disk size of a write.
@@ -258,15 +258,15 @@ impl<'a, M: Machine> Context<'a, M> {
     }
 
     /// Runs an embedded machine, lifting its effects into this context.
-    pub fn within<N: Machine, T>(&mut self, run: impl FnOnce(&mut Context<'_, N>) -> T) -> T
+    pub fn run_embedded<N: Machine, T>(&mut self, run: impl FnOnce(&mut Context<'_, N>) -> T) -> T
     where
         M: Embeds<N>,
     {
-        self.mapped(Effect::lift, run)
+        self.run_mapped(Effect::lift, run)
     }
 
     /// Runs a nested machine, converting each of its effects with `convert`.
-    pub fn mapped<N: Machine, T>(
+    pub fn run_mapped<N: Machine, T>(
         &mut self,
         convert: impl Fn(Effect<N>) -> Effect<M>,
         run: impl FnOnce(&mut Context<'_, N>) -> T,

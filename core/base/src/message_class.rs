@@ -41,7 +41,7 @@ impl MessageClass {
 
     /// The CSS class that selects the message's shape; see `static/style/stage.css`.
     #[must_use]
-    pub fn name(self) -> &'static str {
+    pub fn css_class(self) -> &'static str {
         match self {
             Self::Request => "request",
             Self::Response => "response",

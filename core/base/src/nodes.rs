@@ -79,11 +79,11 @@ impl NodeTable {
 
     #[must_use]
     pub fn find(&self, cluster: usize, short_name: &str) -> Option<NodeId> {
-        let at = self
+        let index = self
             .entries
             .iter()
-            .position(|one| one.cluster == cluster && &*one.short_name == short_name)?;
-        Some(NodeId(at as u32))
+            .position(|entry| entry.cluster == cluster && &*entry.short_name == short_name)?;
+        Some(NodeId(index as u32))
     }
 
     pub fn add(&mut self, cluster: usize, short_name: &str, role: Role) -> NodeId {
@@ -126,7 +126,8 @@ impl NodeTable {
     #[must_use]
     pub fn resolves_to(&self, name: &str, node: NodeId) -> bool {
         let Some(entry) = self.get(node) else { return false };
-        let has_name = |one: &NodeEntry, name: &str| &*one.name == name || &*one.short_name == name;
+        let has_name =
+            |entry: &NodeEntry, name: &str| &*entry.name == name || &*entry.short_name == name;
         if let Some((_, members)) = self.groups.iter().find(|(group, _)| group == name) {
             return members.iter().any(|member| has_name(entry, member));
         }
@@ -141,13 +142,13 @@ impl NodeTable {
         let stores_data = |entry: &NodeEntry| matches!(entry.role, Role::Storage | Role::Replica);
         (0..)
             .zip(self.entries.iter())
-            .filter(move |(_, one)| stores_data(one))
-            .map(|(n, _)| NodeId(n))
+            .filter(move |(_, entry)| stores_data(entry))
+            .map(|(index, _)| NodeId(index))
     }
 
     fn find_by_name(&self, name: &str) -> Vec<NodeId> {
         let has_name = |entry: &NodeEntry| &*entry.name == name || &*entry.short_name == name;
         let all = (0..).zip(self.entries.iter());
-        all.filter(|(_, entry)| has_name(entry)).map(|(n, _)| NodeId(n)).collect()
+        all.filter(|(_, entry)| has_name(entry)).map(|(index, _)| NodeId(index)).collect()
     }
 }

@@ -15,7 +15,7 @@ pub enum DisplayUnit {
     /// `1,204`
     Count,
     /// `18.9 %`
-    Share,
+    Percent,
     /// `1.32`
     Ratio,
     /// `12.5 ms`
@@ -69,8 +69,8 @@ impl Number {
 
     /// A fraction, displayed as a percentage.
     #[must_use]
-    pub fn share(millionths: i64) -> Self {
-        Self { millionths, unit: DisplayUnit::Share }
+    pub fn fraction(millionths: i64) -> Self {
+        Self { millionths, unit: DisplayUnit::Percent }
     }
 
     #[must_use]
@@ -108,7 +108,7 @@ impl Number {
         let decimal = |millionths: i64| decimal(millionths, extra_decimals);
         match self.unit {
             DisplayUnit::Count => group_thousands(value / 1_000_000),
-            DisplayUnit::Share => format!("{} %", decimal(value.saturating_mul(100))),
+            DisplayUnit::Percent => format!("{} %", decimal(value.saturating_mul(100))),
             DisplayUnit::Ratio => decimal(value),
             DisplayUnit::Rate => format!("{} /s", decimal(value)),
             DisplayUnit::Time => match value {
@@ -131,8 +131,8 @@ const DECIMALS: u32 = 6;
 
 /// Formats with about three significant digits plus `extra_decimals`.
 fn decimal(millionths: i64, extra_decimals: u32) -> String {
-    let size = millionths.unsigned_abs();
-    let places = match size {
+    let magnitude = millionths.unsigned_abs();
+    let places = match magnitude {
         // Never round a nonzero value to zero.
         1..100 => DECIMALS,
         100..5_000 => 4,
@@ -142,24 +142,28 @@ fn decimal(millionths: i64, extra_decimals: u32) -> String {
     };
     let places = (places + extra_decimals).min(DECIMALS);
     let scale = 10_u64.pow(DECIMALS - places);
-    let rounded = (size + scale / 2) / scale;
+    let rounded = (magnitude + scale / 2) / scale;
     let unit = 10_u64.pow(places);
     let sign = if millionths < 0 && rounded > 0 { "-" } else { "" };
-    let (whole, mut part) = (rounded / unit, rounded % unit);
+    let (whole, mut fractional_part) = (rounded / unit, rounded % unit);
     let mut width = places as usize;
-    while width > 0 && part.is_multiple_of(10) {
-        part /= 10;
+    while width > 0 && fractional_part.is_multiple_of(10) {
+        fractional_part /= 10;
         width -= 1;
     }
     let whole = group_thousands(whole as i64);
-    if width == 0 { format!("{sign}{whole}") } else { format!("{sign}{whole}.{part:0width$}") }
+    if width == 0 {
+        format!("{sign}{whole}")
+    } else {
+        format!("{sign}{whole}.{fractional_part:0width$}")
+    }
 }
 
 fn group_thousands(number: i64) -> String {
     let digits = format!("{}", number.unsigned_abs());
     let mut text = String::from(if number < 0 { "-" } else { "" });
-    for (at, digit) in digits.chars().enumerate() {
-        if at > 0 && (digits.len() - at).is_multiple_of(3) {
+    for (index, digit) in digits.chars().enumerate() {
+        if index > 0 && (digits.len() - index).is_multiple_of(3) {
             text.push(',');
         }
         text.push(digit);
@@ -171,14 +175,14 @@ fn group_thousands(number: i64) -> String {
 #[must_use]
 pub fn pluralize(count: impl TryInto<u64>, noun: &str) -> String {
     let count = count.try_into().unwrap_or(u64::MAX);
-    let ending = match noun {
+    let suffix = match noun {
         _ if count == 1 => return format!("1 {noun}"),
         _ if noun.ends_with("ch") || noun.ends_with("sh") => "es",
         _ => "s",
     };
     match noun.strip_suffix('y').filter(|stem| !stem.ends_with(['a', 'e', 'o'])) {
         Some(stem) => format!("{count} {stem}ies"),
-        None => format!("{count} {noun}{ending}"),
+        None => format!("{count} {noun}{suffix}"),
     }
 }
 
@@ -188,7 +192,7 @@ pub fn imbalance(counts: &[u64]) -> (i64, i64) {
     let sum: u64 = counts.iter().sum();
     let Some(max) = counts.iter().max() else { return (0, 0) };
     let len = counts.len() as u64;
-    let squares: u128 = counts.iter().map(|keys| u128::from(*keys).pow(2)).sum();
+    let squares: u128 = counts.iter().map(|count| u128::from(*count).pow(2)).sum();
     let variance = (squares * u128::from(len)).saturating_sub(u128::from(sum).pow(2));
     let deviation = variance.isqrt() as u64;
     (fraction_millionths(max * len, sum), fraction_millionths(deviation, sum))
@@ -210,8 +214,8 @@ mod tests {
     fn formats_with_units() {
         for (millionths, unit, expected) in [
             (1_204_000_000, DisplayUnit::Count, "1,204"),
-            (189_123, DisplayUnit::Share, "18.9 %"),
-            (999_900, DisplayUnit::Share, "100 %"),
+            (189_123, DisplayUnit::Percent, "18.9 %"),
+            (999_900, DisplayUnit::Percent, "100 %"),
             (1_320_000, DisplayUnit::Ratio, "1.32"),
             (12_500, DisplayUnit::Time, "12.5 ms"),
             (850, DisplayUnit::Time, "850 µs"),

@@ -60,14 +60,14 @@ mod tests {
 
     #[test]
     fn streams_are_independent() {
-        let mut one = Rng::derive(7, 1);
-        let mut two = Rng::derive(7, 2);
-        let same = (0..1_000).filter(|_| one.next_u64() == two.next_u64()).count();
-        assert_eq!(same, 0);
+        let mut first = Rng::derive(7, 1);
+        let mut second = Rng::derive(7, 2);
+        let collisions = (0..1_000).filter(|_| first.next_u64() == second.next_u64()).count();
+        assert_eq!(collisions, 0);
     }
 
     #[test]
-    fn numbers_stay_in_their_range_and_reach_both_ends() {
+    fn between_is_inclusive_and_stays_in_range() {
         let mut rng = Rng::derive(1, 1);
         let samples: alloc::vec::Vec<u64> = (0..1_000).map(|_| rng.between(3, 6)).collect();
         assert!(samples.iter().all(|&n| (3..=6).contains(&n)));

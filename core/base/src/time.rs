@@ -23,10 +23,10 @@ impl Time {
     /// The minimum of two optional times, ignoring `None`.
     #[inline]
     #[must_use]
-    pub fn earlier(one: Option<Self>, two: Option<Self>) -> Option<Self> {
-        match (one, two) {
-            (Some(one), Some(two)) => Some(one.min(two)),
-            _ => one.or(two),
+    pub fn earlier(a: Option<Self>, b: Option<Self>) -> Option<Self> {
+        match (a, b) {
+            (Some(a), Some(b)) => Some(a.min(b)),
+            _ => a.or(b),
         }
     }
 
@@ -69,7 +69,9 @@ impl Duration {
         // Avoid the slow 128-bit division in the common case.
         Self(match u32::try_from(bytes) {
             Ok(small) => u64::from(small) * 1_000_000 / rate,
-            Err(_) => (u128::from(bytes) * 1_000_000 / u128::from(rate)).min(MAX_COMPUTED_MICROS) as u64,
+            Err(_) => {
+                (u128::from(bytes) * 1_000_000 / u128::from(rate)).min(MAX_COMPUTED_MICROS) as u64
+            }
         })
     }
 
@@ -77,7 +79,10 @@ impl Duration {
     pub fn scaled(self, percent: u32) -> Self {
         match percent {
             100 => self,
-            _ => Self((u128::from(self.0) * u128::from(percent) / 100).min(MAX_COMPUTED_MICROS) as u64),
+            _ => {
+                Self((u128::from(self.0) * u128::from(percent) / 100).min(MAX_COMPUTED_MICROS)
+                    as u64)
+            }
         }
     }
 }
@@ -120,12 +125,12 @@ fn write_micros(micros: u64, out: &mut fmt::Formatter<'_>) -> fmt::Result {
     write!(out, "{}", micros / unit)?;
     let mut rest = micros % unit;
     if rest > 0 {
-        let mut digit = unit / 10;
+        let mut place_value = unit / 10;
         out.write_str(".")?;
         while rest > 0 {
-            write!(out, "{}", rest / digit)?;
-            rest %= digit;
-            digit /= 10;
+            write!(out, "{}", rest / place_value)?;
+            rest %= place_value;
+            place_value /= 10;
         }
     }
     out.write_str(name)

@@ -18,70 +18,70 @@ enum KeyDisplay {
 impl History {
     /// For example `put 3`, or `put x 3 and get y` for a batch.
     #[must_use]
-    pub fn format_call(&self, operation: u32) -> String {
-        self.join_accesses(operation, |access, keys| self.format_input(access, keys))
+    pub fn format_call(&self, op_index: u32) -> String {
+        self.join_accesses(op_index, |access, key_display| self.format_input(access, key_display))
     }
 
     /// For example `found 3`.
     #[must_use]
-    pub fn format_return(&self, operation: u32) -> String {
-        let Some(it) = self.operations.get(operation as usize) else { return String::new() };
-        match it.is_batch() && it.output == Output::Done {
-            true => self.join_accesses(operation, |access, _| self.format_output(access.output)),
-            false => self.format_output(it.output),
+    pub fn format_return(&self, op_index: u32) -> String {
+        let Some(operation) = self.operations.get(op_index as usize) else { return String::new() };
+        match operation.is_batch() && operation.output == Output::Done {
+            true => self.join_accesses(op_index, |access, _| self.format_output(access.output)),
+            false => self.format_output(operation.output),
         }
     }
 
     /// Call and result together: `get 3`, `put 3`, `cas 1 to 2 mismatch`, or `put 3 ?` if the
     /// outcome is unknown.
     #[must_use]
-    pub fn format_operation(&self, operation: u32) -> String {
-        self.format_operation_as(operation, KeyDisplay::Omit)
+    pub fn format_operation(&self, op_index: u32) -> String {
+        self.format_operation_as(op_index, KeyDisplay::Omit)
     }
 
     /// For example `get x = 3`, `put x 3`.
     #[must_use]
-    pub fn format_operation_with_keys(&self, operation: u32) -> String {
-        self.format_operation_as(operation, KeyDisplay::Show)
+    pub fn format_operation_with_keys(&self, op_index: u32) -> String {
+        self.format_operation_as(op_index, KeyDisplay::Show)
     }
 
-    fn format_operation_as(&self, operation: u32, keys: KeyDisplay) -> String {
-        let Some(it) = self.operations.get(operation as usize) else { return String::new() };
-        if it.is_batch() {
-            let call = self.format_call(operation);
-            return match it.output {
-                Output::Done => {
-                    self.join_accesses(operation, |access, keys| self.format_access(access, keys))
-                }
+    fn format_operation_as(&self, op_index: u32, key_display: KeyDisplay) -> String {
+        let Some(operation) = self.operations.get(op_index as usize) else { return String::new() };
+        if operation.is_batch() {
+            let call = self.format_call(op_index);
+            return match operation.output {
+                Output::Done => self.join_accesses(op_index, |access, key_display| {
+                    self.format_access(access, key_display)
+                }),
                 Output::Unknown => format!("{call} ?"),
                 output => format!("{call} {}", self.format_output(output)),
             };
         }
-        self.accesses_of(it).map(|access| self.format_access(&access, keys)).collect()
+        self.accesses_of(operation).map(|access| self.format_access(&access, key_display)).collect()
     }
 
     /// Formats each access, showing keys in batches.
     fn join_accesses(
         &self,
-        operation: u32,
+        op_index: u32,
         describe: impl Fn(&Access, KeyDisplay) -> String,
     ) -> String {
-        let Some(it) = self.operations.get(operation as usize) else { return String::new() };
-        let keys = if it.is_batch() { KeyDisplay::Show } else { KeyDisplay::Omit };
+        let Some(operation) = self.operations.get(op_index as usize) else { return String::new() };
+        let key_display = if operation.is_batch() { KeyDisplay::Show } else { KeyDisplay::Omit };
         let parts: Vec<String> =
-            self.accesses_of(it).map(|access| describe(&access, keys)).collect();
+            self.accesses_of(operation).map(|access| describe(&access, key_display)).collect();
         parts.join(" and ")
     }
 
-    fn format_access(&self, access: &Access, keys: KeyDisplay) -> String {
-        let call = self.format_input(access, keys);
-        let equals = if keys == KeyDisplay::Show { "= " } else { "" };
+    fn format_access(&self, access: &Access, key_display: KeyDisplay) -> String {
+        let call = self.format_input(access, key_display);
+        let equals = if key_display == KeyDisplay::Show { "= " } else { "" };
         match (access.input, access.output) {
             (_, Output::Unknown) => format!("{call} ?"),
             (Input::Get, Output::Found(found)) => {
                 format!("{call} {equals}{}", self.format_value(found))
             }
-            (Input::Get, Output::FoundAt(version, found)) => {
+            (Input::Get, Output::FoundVersioned { version, value: found }) => {
                 format!("{call} {equals}{} at version {version}", self.format_value(found))
             }
             (Input::Transaction(_), Output::Found(found)) => self.format_value(found),
@@ -90,20 +90,24 @@ impl History {
         }
     }
 
-    fn format_input(&self, access: &Access, keys: KeyDisplay) -> String {
+    fn format_input(&self, access: &Access, key_display: KeyDisplay) -> String {
         let value = |symbol: Symbol| self.format_value(symbol);
-        let verb = match keys {
+        let verb = match key_display {
             KeyDisplay::Omit => String::from(access.input.name()),
             KeyDisplay::Show => {
                 format!("{} {}", access.input.name(), self.format_value(access.key))
             }
         };
         match access.input {
-            Input::Get | Input::Delete | Input::Batch(..) => verb,
-            Input::Put(put) => format!("{verb} {}", value(put)),
-            Input::Append(more) => format!("{verb} {}", value(more)),
-            Input::Cas(from, to) => format!("{verb} {} to {}", value(from), value(to)),
-            Input::PutAt(version, put) => format!("{verb} {} at version {version}", value(put)),
+            Input::Get | Input::Delete | Input::Batch { .. } => verb,
+            Input::Put(new_value) => format!("{verb} {}", value(new_value)),
+            Input::Append(suffix) => format!("{verb} {}", value(suffix)),
+            Input::Cas { expected: from, new: to } => {
+                format!("{verb} {} to {}", value(from), value(to))
+            }
+            Input::PutIfVersion { version, value: new_value } => {
+                format!("{verb} {} at version {version}", value(new_value))
+            }
             Input::Transaction(text) => value(text),
         }
     }
@@ -113,7 +117,7 @@ impl History {
             Output::Unknown => String::from("unknown"),
             Output::Done => String::from("done"),
             Output::Found(found) => format!("found {}", self.format_value(found)),
-            Output::FoundAt(version, found) => {
+            Output::FoundVersioned { version, value: found } => {
                 format!("found {} at version {version}", self.format_value(found))
             }
             Output::Mismatch => String::from("mismatch"),
@@ -125,19 +129,20 @@ impl History {
     #[must_use]
     pub fn format_keys(&self, key_list: &[Symbol]) -> String {
         const MAX_LISTED: usize = 3;
-        let named = if key_list.len() > MAX_LISTED { MAX_LISTED - 1 } else { key_list.len() };
+        let listed_count =
+            if key_list.len() > MAX_LISTED { MAX_LISTED - 1 } else { key_list.len() };
         let names: Vec<&str> =
-            key_list[..named].iter().map(|key| self.symbols.display(*key)).collect();
+            key_list[..listed_count].iter().map(|key| self.symbols.display(*key)).collect();
         let names = names.join(", ");
-        match key_list.len() - named {
+        match key_list.len() - listed_count {
             0 => names,
-            more => format!("{names} and {more} more"),
+            omitted => format!("{names} and {omitted} more"),
         }
     }
 
     #[must_use]
-    pub fn client_name(&self, operation: u32) -> &str {
-        let client = self.operations.get(operation as usize).map_or(0, |it| it.client);
+    pub fn client_name(&self, op_index: u32) -> &str {
+        let client = self.operations.get(op_index as usize).map_or(0, |operation| operation.client);
         self.symbols.text(self.clients.get(client as usize).copied().unwrap_or_default())
     }
 

@@ -10,13 +10,22 @@ pub enum Input {
     Append(Symbol),
     Delete,
     /// Compare-and-set.
-    Cas(Symbol, Symbol),
+    Cas {
+        expected: Symbol,
+        new: Symbol,
+    },
     /// A put that succeeds only if the key is at `version`.
-    PutAt(u32, Symbol),
+    PutIfVersion {
+        version: u32,
+        value: Symbol,
+    },
     /// A transaction's text, for display only.
     Transaction(Symbol),
     /// An atomic batch, as a range of `History::accesses`.
-    Batch(u32, u32),
+    Batch {
+        offset: u32,
+        len: u32,
+    },
 }
 
 /// A single-key access within an operation.
@@ -35,7 +44,10 @@ pub enum Output {
     /// The value read. For a compare-and-set, this implies that nothing was written.
     Found(Symbol),
     /// The version and value read.
-    FoundAt(u32, Symbol),
+    FoundVersioned {
+        version: u32,
+        value: Symbol,
+    },
     /// The comparison failed and nothing was written.
     Mismatch,
     /// Definitely had no effect.
@@ -83,14 +95,14 @@ impl History {
     /// batch, while reads see the batch's earlier writes.
     pub fn accesses_of(&self, operation: &Operation) -> impl Iterator<Item = Access> + '_ {
         let Operation { key, input, output, .. } = *operation;
-        let (first, count) = match input {
-            Input::Batch(first, count) => (first as usize, count as usize),
+        let (offset, len) = match input {
+            Input::Batch { offset, len } => (offset as usize, len as usize),
             _ => (0, 0),
         };
-        let batch = self.accesses.get(first..first + count).unwrap_or_default();
-        let is_single = !matches!(input, Input::Batch(..));
-        let known = !matches!(output, Output::Unknown | Output::Failed);
-        let batch_accesses = batch.iter().map(move |access| match known {
+        let batch = self.accesses.get(offset..offset + len).unwrap_or_default();
+        let is_single = !matches!(input, Input::Batch { .. });
+        let has_outputs = !matches!(output, Output::Unknown | Output::Failed);
+        let batch_accesses = batch.iter().map(move |access| match has_outputs {
             true => *access,
             false => Access { output, ..*access },
         });
@@ -107,7 +119,7 @@ impl History {
 impl Operation {
     #[must_use]
     pub fn is_batch(&self) -> bool {
-        matches!(self.input, Input::Batch(..))
+        matches!(self.input, Input::Batch { .. })
     }
 
     /// Whether the outcome is indeterminate.

@@ -10,7 +10,7 @@ pub trait Model {
     type State: Clone + Eq;
 
     /// The initial state, given the key's initial value.
-    fn start(&self, initial_value: Option<&str>) -> Self::State;
+    fn initial_state(&self, initial_value: Option<&str>) -> Self::State;
 
     /// The successor state, or `None` if `output` is illegal in `state`.
     fn step(
@@ -38,14 +38,14 @@ pub struct KvEntry;
 pub struct VersionedEntry;
 
 /// Returns `None` for `ABSENT`.
-fn value(symbols: &SymbolTable, symbol: Symbol) -> Option<String> {
+fn resolve(symbols: &SymbolTable, symbol: Symbol) -> Option<String> {
     (symbol != super::symbol::ABSENT).then(|| String::from(symbols.text(symbol)))
 }
 
 impl Model for KvEntry {
     type State = Option<String>;
 
-    fn start(&self, initial_value: Option<&str>) -> Self::State {
+    fn initial_state(&self, initial_value: Option<&str>) -> Self::State {
         initial_value.map(String::from)
     }
 
@@ -56,40 +56,46 @@ impl Model for KvEntry {
         output: Output,
         symbols: &SymbolTable,
     ) -> Option<Self::State> {
-        let holds = |symbol: Symbol| state.as_deref() == value(symbols, symbol).as_deref();
+        let holds = |symbol: Symbol| state.as_deref() == resolve(symbols, symbol).as_deref();
         match (input, output) {
             (_, Output::Failed) => Some(state.clone()),
             (Input::Get, Output::Found(found)) => holds(found).then(|| state.clone()),
             (Input::Get, Output::Unknown) => Some(state.clone()),
-            (Input::Put(put), Output::Done | Output::Unknown) => Some(value(symbols, put)),
+            (Input::Put(new_value), Output::Done | Output::Unknown) => {
+                Some(resolve(symbols, new_value))
+            }
             (Input::Delete, Output::Done | Output::Unknown) => Some(None),
             (Input::Append(suffix), Output::Done | Output::Unknown) => {
                 let mut text = state.clone().unwrap_or_default();
                 text.push_str(symbols.text(suffix));
                 Some(Some(text))
             }
-            (Input::Cas(from, to), Output::Done) => holds(from).then(|| value(symbols, to)),
-            (Input::Cas(from, _), Output::Mismatch) => (!holds(from)).then(|| state.clone()),
-            (Input::Cas(from, _), Output::Found(found)) => {
+            (Input::Cas { expected: from, new: to }, Output::Done) => {
+                holds(from).then(|| resolve(symbols, to))
+            }
+            (Input::Cas { expected: from, .. }, Output::Mismatch) => {
+                (!holds(from)).then(|| state.clone())
+            }
+            (Input::Cas { expected: from, .. }, Output::Found(found)) => {
                 (found != from && holds(found)).then(|| state.clone())
             }
-            (Input::Cas(from, to), Output::Unknown) => {
-                Some(if holds(from) { value(symbols, to) } else { state.clone() })
+            (Input::Cas { expected: from, new: to }, Output::Unknown) => {
+                Some(if holds(from) { resolve(symbols, to) } else { state.clone() })
             }
             _ => None,
         }
     }
 
     fn supports_input(&self, input: Input) -> bool {
-        !matches!(input, Input::PutAt(..) | Input::Transaction(_) | Input::Batch(..))
+        !matches!(input, Input::PutIfVersion { .. } | Input::Transaction(_) | Input::Batch { .. })
     }
 }
 
 impl Model for CasRegister {
     type State = Option<String>;
 
-    fn start(&self, initial_value: Option<&str>) -> Self::State {
-        KvEntry.start(initial_value)
+    fn initial_state(&self, initial_value: Option<&str>) -> Self::State {
+        KvEntry.initial_state(initial_value)
     }
 
     fn step(
@@ -103,15 +109,15 @@ impl Model for CasRegister {
     }
 
     fn supports_input(&self, input: Input) -> bool {
-        matches!(input, Input::Get | Input::Put(_) | Input::Cas(..))
+        matches!(input, Input::Get | Input::Put(_) | Input::Cas { .. })
     }
 }
 
 impl Model for Register {
     type State = Option<String>;
 
-    fn start(&self, initial_value: Option<&str>) -> Self::State {
-        KvEntry.start(initial_value)
+    fn initial_state(&self, initial_value: Option<&str>) -> Self::State {
+        KvEntry.initial_state(initial_value)
     }
 
     fn step(
@@ -133,7 +139,7 @@ impl Model for VersionedEntry {
     /// The version and the value.
     type State = (u32, Option<String>);
 
-    fn start(&self, initial_value: Option<&str>) -> Self::State {
+    fn initial_state(&self, initial_value: Option<&str>) -> Self::State {
         (0, initial_value.map(String::from))
     }
 
@@ -147,24 +153,29 @@ impl Model for VersionedEntry {
         let (version, current) = state;
         match (input, output) {
             (_, Output::Failed) | (Input::Get, Output::Unknown) => Some(state.clone()),
-            (Input::Get, Output::FoundAt(at, found)) => {
-                (at == *version && *current == value(symbols, found)).then(|| state.clone())
+            (Input::Get, Output::FoundVersioned { version: op_version, value: found }) => {
+                (op_version == *version && *current == resolve(symbols, found))
+                    .then(|| state.clone())
             }
-            (Input::PutAt(at, put), Output::Done) => {
-                (at == *version).then(|| (version + 1, value(symbols, put)))
+            (Input::PutIfVersion { version: op_version, value: new_value }, Output::Done) => {
+                (op_version == *version).then(|| (version + 1, resolve(symbols, new_value)))
             }
-            (Input::PutAt(at, _), Output::Mismatch) => (at != *version).then(|| state.clone()),
-            (Input::PutAt(at, put), Output::Unknown) => Some(if at == *version {
-                (version + 1, value(symbols, put))
-            } else {
-                state.clone()
-            }),
+            (Input::PutIfVersion { version: op_version, .. }, Output::Mismatch) => {
+                (op_version != *version).then(|| state.clone())
+            }
+            (Input::PutIfVersion { version: op_version, value: new_value }, Output::Unknown) => {
+                Some(if op_version == *version {
+                    (version + 1, resolve(symbols, new_value))
+                } else {
+                    state.clone()
+                })
+            }
             _ => None,
         }
     }
 
     fn supports_input(&self, input: Input) -> bool {
-        matches!(input, Input::Get | Input::PutAt(..))
+        matches!(input, Input::Get | Input::PutIfVersion { .. })
     }
 }
 
@@ -178,24 +189,25 @@ pub fn apply<M: Model>(
     current: &KeyStates<M::State>,
     operation: &Operation,
 ) -> Option<KeyStates<M::State>> {
-    let start = value(&history.symbols, history.initial_value);
-    let found = |current: &KeyStates<M::State>, key: Symbol| {
-        current.get(&key).cloned().unwrap_or_else(|| model.start(start.as_deref()))
+    let initial_value = resolve(&history.symbols, history.initial_value);
+    let state_of = |current: &KeyStates<M::State>, key: Symbol| {
+        current.get(&key).cloned().unwrap_or_else(|| model.initial_state(initial_value.as_deref()))
     };
     let mut next = current.clone();
-    let is_open = operation.is_batch() && operation.output == Output::Unknown;
+    let is_indeterminate_batch = operation.is_batch() && operation.output == Output::Unknown;
     for access in history.accesses_of(operation) {
-        let compares = matches!(access.input, Input::Cas(..) | Input::PutAt(..));
-        let output = if compares && is_open { Output::Done } else { access.output };
-        let from = found(if compares { current } else { &next }, access.key);
-        match model.step(&from, access.input, output, &history.symbols) {
+        let is_comparison = matches!(access.input, Input::Cas { .. } | Input::PutIfVersion { .. });
+        let output =
+            if is_comparison && is_indeterminate_batch { Output::Done } else { access.output };
+        let prior_state = state_of(if is_comparison { current } else { &next }, access.key);
+        match model.step(&prior_state, access.input, output, &history.symbols) {
             // A failed comparison preserves the batch's earlier writes.
-            Some(_) if compares && matches!(output, Output::Mismatch | Output::Found(_)) => {}
+            Some(_) if is_comparison && matches!(output, Output::Mismatch | Output::Found(_)) => {}
             Some(state) => {
                 next.insert(access.key, state);
             }
             // An indeterminate batch whose comparison fails has no effect.
-            None if is_open => return Some(current.clone()),
+            None if is_indeterminate_batch => return Some(current.clone()),
             None => return None,
         }
     }
@@ -209,9 +221,9 @@ pub fn replay<M: Model>(
     order: &[u32],
 ) -> Result<KeyStates<M::State>, usize> {
     let mut current = KeyStates::new();
-    for (at, operation) in order.iter().enumerate() {
+    for (position, operation) in order.iter().enumerate() {
         let operation = &history.operations[*operation as usize];
-        current = apply(model, history, &current, operation).ok_or(at)?;
+        current = apply(model, history, &current, operation).ok_or(position)?;
     }
     Ok(current)
 }

@@ -22,10 +22,10 @@ type TracePosition = (Time, u32);
 pub struct PropertyMonitor {
     operator: TemporalOperator,
     holds_now: bool,
-    observed: bool,
+    has_samples: bool,
     first_true: Option<TracePosition>,
     first_false: Option<TracePosition>,
-    since: TracePosition,
+    last_change: TracePosition,
     last_fault: Time,
 }
 
@@ -44,10 +44,10 @@ impl PropertyMonitor {
         Self {
             operator,
             holds_now: false,
-            observed: false,
+            has_samples: false,
             first_true: None,
             first_false: None,
-            since: (Time::ZERO, 0),
+            last_change: (Time::ZERO, 0),
             last_fault: Time::ZERO,
         }
     }
@@ -63,10 +63,10 @@ impl PropertyMonitor {
 
     /// Records the predicate's value after event `seq`.
     pub fn observe(&mut self, at: Time, seq: u32, holds: bool) {
-        if !self.observed || self.holds_now != holds {
-            self.since = (at, seq);
+        if !self.has_samples || self.holds_now != holds {
+            self.last_change = (at, seq);
         }
-        self.observed = true;
+        self.has_samples = true;
         self.holds_now = holds;
         let first = if holds { &mut self.first_true } else { &mut self.first_false };
         first.get_or_insert((at, seq));
@@ -81,7 +81,7 @@ impl PropertyMonitor {
     #[must_use]
     pub fn is_late(&self) -> bool {
         let TemporalOperator::Eventually(Some(limit)) = self.operator else { return false };
-        self.holds_now && self.since.0 > self.last_fault + limit
+        self.holds_now && self.last_change.0 > self.last_fault + limit
     }
 
     /// The verdict, if already decided. Always `Some` once the run has ended.
@@ -101,8 +101,8 @@ impl PropertyMonitor {
             TemporalOperator::Eventually(_) => {
                 let end = ended?;
                 match self.holds_now {
-                    true if self.is_late() => decided(false, self.since),
-                    true => decided(true, self.since),
+                    true if self.is_late() => decided(false, self.last_change),
+                    true => decided(true, self.last_change),
                     false => decided(false, end),
                 }
             }
@@ -115,9 +115,9 @@ mod tests {
     use super::*;
 
     /// The final verdict for samples of (time, predicate value).
-    fn evaluate(operator: TemporalOperator, samples: &[(u64, bool)], fault: u64) -> bool {
+    fn evaluate(operator: TemporalOperator, samples: &[(u64, bool)], fault_time: u64) -> bool {
         let mut monitor = PropertyMonitor::new(operator);
-        monitor.record_fault(Time(fault));
+        monitor.record_fault(Time(fault_time));
         for (at, holds) in samples {
             monitor.observe(Time(*at), *at as u32, *holds);
         }
@@ -126,16 +126,16 @@ mod tests {
 
     #[test]
     fn evaluates_each_temporal_operator() {
-        let dip = [(1, true), (5, false), (9, true)];
-        assert!(!evaluate(TemporalOperator::Always, &dip, 0));
+        let briefly_false = [(1, true), (5, false), (9, true)];
+        assert!(!evaluate(TemporalOperator::Always, &briefly_false, 0));
         assert!(evaluate(TemporalOperator::Always, &[(1, true), (9, true)], 0));
         assert!(evaluate(TemporalOperator::Sometimes, &[(1, false), (5, true), (9, false)], 0));
         assert!(!evaluate(TemporalOperator::Sometimes, &[(1, false)], 0));
-        assert!(evaluate(TemporalOperator::Eventually(None), &dip, 0));
+        assert!(evaluate(TemporalOperator::Eventually(None), &briefly_false, 0));
         assert!(!evaluate(TemporalOperator::Eventually(None), &[(1, true), (5, false)], 0));
-        assert!(evaluate(TemporalOperator::Eventually(Some(Duration(5))), &dip, 5));
-        assert!(!evaluate(TemporalOperator::Eventually(Some(Duration(3))), &dip, 5));
-        assert!(evaluate(TemporalOperator::AtEnd, &dip, 0));
+        assert!(evaluate(TemporalOperator::Eventually(Some(Duration(5))), &briefly_false, 5));
+        assert!(!evaluate(TemporalOperator::Eventually(Some(Duration(3))), &briefly_false, 5));
+        assert!(evaluate(TemporalOperator::AtEnd, &briefly_false, 0));
     }
 
     #[test]

@@ -10,11 +10,19 @@ use core::fmt;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum HistoryError {
     /// The client already has an open call, with this `call_ref`.
-    CallPending(String, u32),
+    CallPending {
+        client: String,
+        call_ref: u32,
+    },
     /// A return without a matching call.
-    NoPendingCall(String),
+    NoPendingCall {
+        client: String,
+    },
     /// The output is not valid for the named operation.
-    OutputMismatch(String, &'static str),
+    OutputMismatch {
+        client: String,
+        operation: &'static str,
+    },
     TooManyOperations,
 }
 
@@ -23,18 +31,18 @@ pub const MAX_OPERATIONS: usize = 2_000_000;
 #[derive(Clone, Debug, Default)]
 pub struct HistoryRecorder {
     history: History,
-    names: SymbolTable,
+    client_names: SymbolTable,
     /// Per client: the open operation's index plus one, or 0.
     open: Vec<u32>,
     time: u32,
 }
 
 impl HistoryRecorder {
-    /// `start` is every key's initial value.
+    /// `initial_value` is every key's initial value.
     #[must_use]
-    pub fn new(start: Option<&str>) -> Self {
+    pub fn new(initial_value: Option<&str>) -> Self {
         let mut recorder = Self::default();
-        if let Some(text) = start {
+        if let Some(text) = initial_value {
             recorder.history.initial_value = recorder.history.symbols.intern(text);
         }
         recorder
@@ -55,8 +63,11 @@ impl HistoryRecorder {
     ) -> Result<u32, HistoryError> {
         let client = self.client_index(client);
         if let Some(open) = self.open_operation(client) {
-            let since = self.history.operations[open as usize].call_ref;
-            return Err(HistoryError::CallPending(self.client_name(client), since));
+            let pending_ref = self.history.operations[open as usize].call_ref;
+            return Err(HistoryError::CallPending {
+                client: self.client_name(client),
+                call_ref: pending_ref,
+            });
         }
         let operation = self.history.operations.len() as u32;
         if operation as usize >= MAX_OPERATIONS {
@@ -84,9 +95,9 @@ impl HistoryRecorder {
         inputs: &[(Symbol, Input)],
         call_ref: u32,
     ) -> Result<u32, HistoryError> {
-        let first = self.history.accesses.len() as u32;
+        let offset = self.history.accesses.len() as u32;
         let key = inputs.first().map_or_else(Symbol::default, |(key, _)| *key);
-        let input = Input::Batch(first, inputs.len() as u32);
+        let input = Input::Batch { offset, len: inputs.len() as u32 };
         let operation = self.call(client, key, input, call_ref)?;
         let access = |(key, input): &(Symbol, Input)| Access {
             key: *key,
@@ -99,11 +110,14 @@ impl HistoryRecorder {
 
     pub fn pending_batch(&mut self, client: &str) -> Result<&[Access], HistoryError> {
         let (_, input) = self.pending_call(client)?;
-        let Input::Batch(first, count) = input else {
-            return Err(HistoryError::OutputMismatch(String::from(client), input.name()));
+        let Input::Batch { offset, len: count } = input else {
+            return Err(HistoryError::OutputMismatch {
+                client: String::from(client),
+                operation: input.name(),
+            });
         };
-        let (first, count) = (first as usize, count as usize);
-        Ok(self.history.accesses.get(first..first + count).unwrap_or_default())
+        let (offset, count) = (offset as usize, count as usize);
+        Ok(self.history.accesses.get(offset..offset + count).unwrap_or_default())
     }
 
     /// Records a batch's return, with one output per access.
@@ -120,13 +134,16 @@ impl HistoryRecorder {
                 .zip(outputs)
                 .all(|(access, output)| is_valid_output(access.input, *output));
         let (_, input) = self.pending_call(client)?;
-        let Input::Batch(first, _) = input else {
+        let Input::Batch { offset, .. } = input else {
             return self.complete(client, Output::Done, return_ref);
         };
         if !valid {
-            return Err(HistoryError::OutputMismatch(String::from(client), input.name()));
+            return Err(HistoryError::OutputMismatch {
+                client: String::from(client),
+                operation: input.name(),
+            });
         }
-        for (access, output) in self.history.accesses[first as usize..].iter_mut().zip(outputs) {
+        for (access, output) in self.history.accesses[offset as usize..].iter_mut().zip(outputs) {
             access.output = *output;
         }
         self.complete(client, Output::Done, return_ref)
@@ -136,7 +153,7 @@ impl HistoryRecorder {
         let client = self.client_index(client);
         let open = self
             .open_operation(client)
-            .ok_or_else(|| HistoryError::NoPendingCall(self.client_name(client)))?;
+            .ok_or_else(|| HistoryError::NoPendingCall { client: self.client_name(client) })?;
         let operation = &self.history.operations[open as usize];
         Ok((operation.key, operation.input))
     }
@@ -151,7 +168,7 @@ impl HistoryRecorder {
         let client = self.client_index(client);
         let open = self
             .open_operation(client)
-            .ok_or_else(|| HistoryError::NoPendingCall(self.client_name(client)))?;
+            .ok_or_else(|| HistoryError::NoPendingCall { client: self.client_name(client) })?;
         self.open[client as usize] = 0;
         self.set_output(open, output, return_ref)?;
         Ok(open)
@@ -168,7 +185,10 @@ impl HistoryRecorder {
         if !is_valid_output(operation.input, output) {
             let client = operation.client;
             let input_name = operation.input.name();
-            return Err(HistoryError::OutputMismatch(self.client_name(client), input_name));
+            return Err(HistoryError::OutputMismatch {
+                client: self.client_name(client),
+                operation: input_name,
+            });
         }
         operation.output = output;
         operation.return_ref = return_ref;
@@ -192,13 +212,13 @@ impl HistoryRecorder {
 
     fn client_index(&mut self, name: &str) -> u32 {
         // Symbol 0 is `ABSENT`, so names start at 1.
-        let number = self.names.intern(name).0 - 1;
-        if number as usize == self.open.len() {
+        let index = self.client_names.intern(name).0 - 1;
+        if index as usize == self.open.len() {
             self.open.push(0);
             let symbol = self.history.symbols.intern(name);
             self.history.clients.push(symbol);
         }
-        number
+        index
     }
 
     fn open_operation(&self, client: u32) -> Option<u32> {
@@ -213,10 +233,10 @@ impl HistoryRecorder {
 fn is_valid_output(input: Input, output: Output) -> bool {
     match (input, output) {
         (_, Output::Unknown | Output::Failed) | (Input::Transaction(_), _) => true,
-        (Input::Get, output) => matches!(output, Output::Found(_) | Output::FoundAt(..)),
-        (Input::Cas(..), output) => !matches!(output, Output::FoundAt(..)),
-        (Input::PutAt(..), output) => matches!(output, Output::Done | Output::Mismatch),
-        (Input::Put(_) | Input::Append(_) | Input::Delete | Input::Batch(..), output) => {
+        (Input::Get, output) => matches!(output, Output::Found(_) | Output::FoundVersioned { .. }),
+        (Input::Cas { .. }, output) => !matches!(output, Output::FoundVersioned { .. }),
+        (Input::PutIfVersion { .. }, output) => matches!(output, Output::Done | Output::Mismatch),
+        (Input::Put(_) | Input::Append(_) | Input::Delete | Input::Batch { .. }, output) => {
             output == Output::Done
         }
     }
@@ -227,12 +247,12 @@ impl Input {
     pub fn name(self) -> &'static str {
         match self {
             Self::Get => "get",
-            Self::Put(_) | Self::PutAt(..) => "put",
+            Self::Put(_) | Self::PutIfVersion { .. } => "put",
             Self::Append(_) => "append",
             Self::Delete => "delete",
-            Self::Cas(..) => "cas",
+            Self::Cas { .. } => "cas",
             Self::Transaction(_) => "transaction",
-            Self::Batch(..) => "batch",
+            Self::Batch { .. } => "batch",
         }
     }
 }
@@ -240,19 +260,13 @@ impl Input {
 impl fmt::Display for HistoryError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::CallPending(client, since) => {
-                write!(
-                    f,
-                    "client {client} already has a pending call from line {since}"
-                )
+            Self::CallPending { client, call_ref } => {
+                write!(f, "client {client} already has a pending call from line {call_ref}")
             }
-            Self::NoPendingCall(client) => {
-                write!(
-                    f,
-                    "client {client} has a return without a pending call"
-                )
+            Self::NoPendingCall { client } => {
+                write!(f, "client {client} has a return without a pending call")
             }
-            Self::OutputMismatch(client, input) => {
+            Self::OutputMismatch { client, operation: input } => {
                 write!(f, "invalid result for the pending `{input}` of client {client}")
             }
             Self::TooManyOperations => {
@@ -272,17 +286,17 @@ mod tests {
         let (x, one) = (recorder.intern("x"), recorder.intern("1"));
         assert_eq!(
             recorder.complete("a", Output::Done, 1),
-            Err(HistoryError::NoPendingCall("a".into()))
+            Err(HistoryError::NoPendingCall { client: "a".into() })
         );
         assert_eq!(recorder.call("a", x, Input::Put(one), 2), Ok(0));
         assert_eq!(
             recorder.call("a", x, Input::Get, 3),
-            Err(HistoryError::CallPending("a".into(), 2))
+            Err(HistoryError::CallPending { client: "a".into(), call_ref: 2 })
         );
         assert_eq!(recorder.complete("a", Output::Found(one), 4).map_err(|_| ()), Err(()));
         assert_eq!(
             recorder.complete("a", Output::Done, 4),
-            Err(HistoryError::NoPendingCall("a".into()))
+            Err(HistoryError::NoPendingCall { client: "a".into() })
         );
     }
 

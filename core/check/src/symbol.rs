@@ -47,10 +47,11 @@ impl SymbolTable {
     /// Resolves a symbol; `ABSENT` gives the empty string.
     #[must_use]
     pub fn text(&self, symbol: Symbol) -> &str {
-        let at = symbol.0 as usize;
-        let from = at.checked_sub(1).and_then(|before| self.ends.get(before)).copied().unwrap_or(0);
-        let to = self.ends.get(at).copied().unwrap_or(from);
-        self.text.get(from as usize..to as usize).unwrap_or_default()
+        let index = symbol.0 as usize;
+        let start =
+            index.checked_sub(1).and_then(|previous| self.ends.get(previous)).copied().unwrap_or(0);
+        let end = self.ends.get(index).copied().unwrap_or(start);
+        self.text.get(start as usize..end as usize).unwrap_or_default()
     }
 
     /// Like `text`, but `ABSENT` gives `null`.
@@ -89,9 +90,9 @@ impl SymbolTable {
 
     fn grow(&mut self) {
         self.table = alloc::vec![0; self.table.len() * 2];
-        for at in 1..self.ends.len() as u32 {
-            let slot = self.slot(self.text(Symbol(at)));
-            self.table[slot] = at + 1;
+        for index in 1..self.ends.len() as u32 {
+            let slot = self.slot(self.text(Symbol(index)));
+            self.table[slot] = index + 1;
         }
     }
 }
@@ -104,10 +105,11 @@ mod tests {
     #[test]
     fn interning_deduplicates_and_reserves_absent() {
         let mut symbols = SymbolTable::default();
-        let numbers: Vec<Symbol> = (0..500).map(|at| symbols.intern(&format!("w{at}"))).collect();
-        for (at, symbol) in numbers.iter().enumerate() {
-            assert_eq!(symbols.intern(&format!("w{at}")), *symbol);
-            assert_eq!(symbols.text(*symbol), format!("w{at}"));
+        let interned: Vec<Symbol> =
+            (0..500).map(|index| symbols.intern(&format!("w{index}"))).collect();
+        for (index, symbol) in interned.iter().enumerate() {
+            assert_eq!(symbols.intern(&format!("w{index}")), *symbol);
+            assert_eq!(symbols.text(*symbol), format!("w{index}"));
         }
         let empty = symbols.intern("");
         assert_ne!(empty, ABSENT);

@@ -1,8 +1,8 @@
 //! Guesses an ID's scheme from its text and decodes its fields.
 
-use super::kind::IdScheme;
 use super::layout::{BitField, FieldRole, values};
-use super::{civil, ulid, uuid};
+use super::scheme::IdScheme;
+use super::{timestamp, ulid, uuid};
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
@@ -11,7 +11,7 @@ use alloc::vec::Vec;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DecodedId {
     /// `None` for UUID versions that we do not generate.
-    pub kind: Option<IdScheme>,
+    pub scheme: Option<IdScheme>,
     pub name: String,
     pub bits: u32,
     pub id: u128,
@@ -19,9 +19,9 @@ pub struct DecodedId {
     pub timestamp: Option<u64>,
     pub node_id: Option<u64>,
     /// Whether all fields have plausible values.
-    pub likely: bool,
+    pub is_plausible: bool,
     /// Most significant first.
-    pub parts: Vec<DecodedField>,
+    pub fields: Vec<DecodedField>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -44,7 +44,7 @@ pub enum IdDecodeError {
     UlidOverflow,
     /// An integer that exceeds 64 bits.
     IntegerOverflow,
-    Unknown,
+    UnrecognizedFormat,
 }
 
 impl IdDecodeError {
@@ -57,9 +57,7 @@ impl IdDecodeError {
                 "expected a ULID of at most 128 bits; the first character must be 0 to 7"
             }
             Self::IntegerOverflow => "expected an integer of at most 64 bits",
-            Self::Unknown => {
-                "expected an unsigned integer, a UUID or a ULID"
-            }
+            Self::UnrecognizedFormat => "expected an unsigned integer, a UUID or a ULID",
         }
     }
 }
@@ -86,70 +84,72 @@ pub fn decode(text: &str) -> Result<Vec<DecodedId>, IdDecodeError> {
     if text.len() > MAX_TEXT_LEN {
         return Err(IdDecodeError::TooLong);
     }
-    let mut found = Vec::new();
-    if text.bytes().all(|byte| byte.is_ascii_digit()) && text.len() != ULID_LEN && text.len() != UNHYPHENATED_UUID_LEN {
+    let mut candidates = Vec::new();
+    if text.bytes().all(|byte| byte.is_ascii_digit())
+        && text.len() != ULID_LEN
+        && text.len() != UNHYPHENATED_UUID_LEN
+    {
         let Ok(number) = text.parse::<u64>() else { return Err(IdDecodeError::IntegerOverflow) };
-        for kind in [
+        for scheme in [
             IdScheme::Snowflake,
             IdScheme::Discord,
             IdScheme::Instagram,
             IdScheme::Composite,
             IdScheme::Increment,
         ] {
-            found.push(decode_as(kind, u128::from(number)));
+            candidates.push(decode_as(scheme, u128::from(number)));
         }
         // Drop schemes whose sign or reserved bits are set.
-        found.retain(|decoded| {
-            decoded.parts.iter().all(|part| part.is_valid)
-        });
+        candidates
+            .retain(|decoded| decoded.fields.iter().all(|decoded_field| decoded_field.is_valid));
     } else if let Some(id) = uuid::parse(text) {
-        found.push(decode_uuid(id));
+        candidates.push(decode_uuid(id));
         // ULIDs are often stored in UUID columns.
-        let other = decode_as(IdScheme::Ulid, id);
-        if other.likely && !found[0].likely {
-            found.push(other);
+        let as_ulid = decode_as(IdScheme::Ulid, id);
+        if as_ulid.is_plausible && !candidates[0].is_plausible {
+            candidates.push(as_ulid);
         }
     } else {
         match ulid::parse(text) {
-            Ok(id) => found.push(decode_as(IdScheme::Ulid, id)),
+            Ok(id) => candidates.push(decode_as(IdScheme::Ulid, id)),
             Err(ulid::UlidParseError::Overflow) => return Err(IdDecodeError::UlidOverflow),
-            Err(ulid::UlidParseError::Malformed) => return Err(IdDecodeError::Unknown),
+            Err(ulid::UlidParseError::Malformed) => return Err(IdDecodeError::UnrecognizedFormat),
         }
     }
-    let (mut likely, other): (Vec<_>, Vec<_>) =
-        found.into_iter().partition(|decoded| decoded.likely);
-    likely.extend(other);
-    Ok(likely)
+    let (mut plausible, implausible): (Vec<_>, Vec<_>) =
+        candidates.into_iter().partition(|decoded| decoded.is_plausible);
+    plausible.extend(implausible);
+    Ok(plausible)
 }
 
-
 #[must_use]
-pub fn decode_as(kind: IdScheme, id: u128) -> DecodedId {
-    let timestamp = kind.timestamp(id);
-    let parts = decode_fields(kind.fields(), id);
-    let day = 86_400_000;
-    let likely = match kind {
+pub fn decode_as(scheme: IdScheme, id: u128) -> DecodedId {
+    let timestamp = scheme.timestamp(id);
+    let fields = decode_fields(scheme.fields(), id);
+    let day_millis = 86_400_000;
+    let is_plausible = match scheme {
         // Real counters do not get this large.
         IdScheme::Increment => id < 1 << 40,
         // Requires a nonzero shard.
         IdScheme::Composite => id >= 1 << 46,
         IdScheme::Uuid4 => true,
         IdScheme::Uuid7 | IdScheme::Ulid => {
-            timestamp.is_some_and(|at| PLAUSIBLE_TIMES.contains(&at))
+            timestamp.is_some_and(|millis| PLAUSIBLE_TIMES.contains(&millis))
         }
         IdScheme::Snowflake | IdScheme::Discord | IdScheme::Instagram => {
-            kind.parts(id).time > day && timestamp.is_some_and(|at| PLAUSIBLE_TIMES.contains(&at))
+            scheme.components(id).time > day_millis
+                && timestamp.is_some_and(|millis| PLAUSIBLE_TIMES.contains(&millis))
         }
     };
     DecodedId {
-        kind: Some(kind),
-        name: kind.name().to_string(),
-        bits: kind.bits(),
+        scheme: Some(scheme),
+        name: scheme.name().to_string(),
+        bits: scheme.bits(),
         id,
         timestamp,
-        node_id: kind.node_id(id),
-        likely: likely && parts.iter().all(|part| part.is_valid),
-        parts,
+        node_id: scheme.node_id(id),
+        is_plausible: is_plausible && fields.iter().all(|decoded_field| decoded_field.is_valid),
+        fields,
     }
 }
 
@@ -165,13 +165,23 @@ fn decode_uuid(id: u128) -> DecodedId {
                 (_, 1..=8, RFC_VARIANT) => format!("uuidv{version}"),
                 _ => String::from("128-bit value"),
             };
-            let likely = id == 0 || id == u128::MAX || matches!((version, variant), (1..=8, RFC_VARIANT));
+            let is_plausible =
+                id == 0 || id == u128::MAX || matches!((version, variant), (1..=8, RFC_VARIANT));
             let timestamp = match (version, variant) {
                 (1 | 6, RFC_VARIANT) => gregorian_timestamp(id, version),
                 _ => None,
             };
-            let parts = decode_fields(uuid::GENERIC_FIELDS, id);
-            DecodedId { kind: None, name, bits: 128, id, timestamp, node_id: None, likely, parts }
+            let fields = decode_fields(uuid::GENERIC_FIELDS, id);
+            DecodedId {
+                scheme: None,
+                name,
+                bits: 128,
+                id,
+                timestamp,
+                node_id: None,
+                is_plausible,
+                fields,
+            }
         }
     }
 }
@@ -191,7 +201,7 @@ fn decode_fields(fields: &[BitField], id: u128) -> Vec<DecodedField> {
     let mut offset = 0;
     values(fields, id)
         .map(|(field, value)| {
-            let part = DecodedField {
+            let decoded_field = DecodedField {
                 name: field.name,
                 offset,
                 bits: field.bits,
@@ -203,16 +213,18 @@ fn decode_fields(fields: &[BitField], id: u128) -> Vec<DecodedField> {
                 },
             };
             offset += field.bits;
-            part
+            decoded_field
         })
         .collect()
 }
 
 fn describe_field(field: BitField, value: u128) -> String {
     match field.role {
-        FieldRole::Fixed(bits) if u128::from(bits) != value => String::from("invalid"),
+        FieldRole::Fixed(required) if u128::from(required) != value => String::from("invalid"),
         FieldRole::Fixed(_) => String::from("constant"),
-        FieldRole::Time(epoch) => civil::format_timestamp(epoch.saturating_add(value as u64)),
+        FieldRole::Time { epoch } => {
+            timestamp::format_timestamp(epoch.saturating_add(value as u64))
+        }
         FieldRole::Node | FieldRole::Sequence | FieldRole::TypeTag => format!("number {value}"),
         FieldRole::Random => format!("{value:0width$x}", width = field.bits.div_ceil(4) as usize),
     }
@@ -222,18 +234,18 @@ fn describe_field(field: BitField, value: u128) -> String {
 mod tests {
     use super::*;
 
-    fn first(text: &str) -> DecodedId {
+    fn best_match(text: &str) -> DecodedId {
         decode(text).unwrap().swap_remove(0)
     }
 
     #[test]
     fn decodes_tweet_id() {
-        let tweet = first("1541815603606036480");
-        assert_eq!((tweet.kind, tweet.node_id), (Some(IdScheme::Snowflake), Some(378)));
+        let tweet = best_match("1541815603606036480");
+        assert_eq!((tweet.scheme, tweet.node_id), (Some(IdScheme::Snowflake), Some(378)));
         let fields: Vec<_> = tweet
-            .parts
+            .fields
             .iter()
-            .map(|p| (p.name, p.offset, p.bits, p.value, &*p.description))
+            .map(|field| (field.name, field.offset, field.bits, field.value, &*field.description))
             .collect();
         assert_eq!(
             fields,
@@ -249,32 +261,32 @@ mod tests {
 
     #[test]
     fn recognizes_every_scheme() {
-        let kinds = |text: &str| -> Vec<_> {
-            decode(text).unwrap().iter().filter_map(|decoded| decoded.kind).collect()
+        let schemes = |text: &str| -> Vec<_> {
+            decode(text).unwrap().iter().filter_map(|decoded| decoded.scheme).collect()
         };
-        assert_eq!(kinds("017f22e2-79b0-7cc3-98c4-dc0c0c07398f"), [IdScheme::Uuid7]);
-        assert_eq!(kinds("919108f752d143209bacf847db4148a8"), [IdScheme::Uuid4]);
-        assert_eq!(kinds("01ARZ3NDEKTSV4RRFFQ69G5FAV"), [IdScheme::Ulid]);
-        assert_eq!(kinds("42")[0], IdScheme::Increment);
-        assert_eq!(kinds("241294492511762325").len(), 5);
-        assert!(kinds("11637205501278089").contains(&IdScheme::Instagram));
-        assert!(kinds("175928847299117063")[..2].contains(&IdScheme::Discord));
+        assert_eq!(schemes("017f22e2-79b0-7cc3-98c4-dc0c0c07398f"), [IdScheme::Uuid7]);
+        assert_eq!(schemes("919108f752d143209bacf847db4148a8"), [IdScheme::Uuid4]);
+        assert_eq!(schemes("01ARZ3NDEKTSV4RRFFQ69G5FAV"), [IdScheme::Ulid]);
+        assert_eq!(schemes("42")[0], IdScheme::Increment);
+        assert_eq!(schemes("241294492511762325").len(), 5);
+        assert!(schemes("11637205501278089").contains(&IdScheme::Instagram));
+        assert!(schemes("175928847299117063")[..2].contains(&IdScheme::Discord));
         // With the top bit set, only schemes that use all 64 bits remain.
         assert_eq!(
-            kinds("18446744073709551615"),
+            schemes("18446744073709551615"),
             [IdScheme::Discord, IdScheme::Instagram, IdScheme::Increment]
         );
         // A ULID formatted as a UUID.
-        assert!(kinds("01563e3a-b5d3-d676-4c61-efb99302bd5b").contains(&IdScheme::Ulid));
+        assert!(schemes("01563e3a-b5d3-d676-4c61-efb99302bd5b").contains(&IdScheme::Ulid));
     }
 
     #[test]
     fn decodes_uuid_v1_and_v6_timestamps() {
-        let one = first("c232ab00-9414-11ec-b3c8-9f6bdeced846");
-        assert_eq!((one.name.as_str(), one.timestamp), ("uuidv1", Some(1_645_557_742_000)));
-        let six = first("1ec9414c-232a-6b00-b3c8-9f6bdeced846");
-        assert_eq!((six.name.as_str(), six.timestamp), ("uuidv6", Some(1_645_557_742_000)));
-        assert_eq!(first("00000000-0000-0000-0000-000000000000").name, "nil UUID");
+        let v1 = best_match("c232ab00-9414-11ec-b3c8-9f6bdeced846");
+        assert_eq!((v1.name.as_str(), v1.timestamp), ("uuidv1", Some(1_645_557_742_000)));
+        let v6 = best_match("1ec9414c-232a-6b00-b3c8-9f6bdeced846");
+        assert_eq!((v6.name.as_str(), v6.timestamp), ("uuidv6", Some(1_645_557_742_000)));
+        assert_eq!(best_match("00000000-0000-0000-0000-000000000000").name, "nil UUID");
     }
 
     #[test]
@@ -284,10 +296,10 @@ mod tests {
             (" \n", IdDecodeError::Empty),
             ("8ZZZZZZZZZZZZZZZZZZZZZZZZZ", IdDecodeError::UlidOverflow),
             ("18446744073709551616", IdDecodeError::IntegerOverflow),
-            ("-1", IdDecodeError::Unknown),
-            ("1.5", IdDecodeError::Unknown),
-            ("Grüße", IdDecodeError::Unknown),
-            ("\u{0}", IdDecodeError::Unknown),
+            ("-1", IdDecodeError::UnrecognizedFormat),
+            ("1.5", IdDecodeError::UnrecognizedFormat),
+            ("Grüße", IdDecodeError::UnrecognizedFormat),
+            ("\u{0}", IdDecodeError::UnrecognizedFormat),
         ] {
             assert_eq!(decode(text), Err(error), "{text}");
             assert!(error.message().starts_with("expected "));

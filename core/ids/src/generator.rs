@@ -1,7 +1,7 @@
 //! Per-node ID generation.
 
-use super::kind::IdScheme;
 use super::layout::{FieldRole, IdComponents, low_bits, pack, width};
+use super::scheme::IdScheme;
 use shardlab_base::Rng;
 use shardlab_base::hash::tagged;
 
@@ -30,91 +30,103 @@ pub enum GenerateError {
     /// The clock moved back by this many milliseconds.
     ClockRegression(u64),
     /// Retry at this time, in Unix milliseconds.
-    Wait(u64),
+    WaitUntil(u64),
     /// The counter, or this millisecond's random component, is exhausted.
-    Full,
+    Exhausted,
     /// The time is out of range for the scheme.
-    Time,
+    TimeOutOfRange,
     /// The node number is out of range for the scheme.
-    Node,
+    NodeOutOfRange,
 }
 
 // Implements `Hash` with fixed variant tags, which keeps trace hashes stable.
 tagged!(GenerateError {
     0 ClockRegression(millis),
-    1 Wait(unix_millis),
-    2 Full,
-    3 Time,
-    4 Node,
+    1 WaitUntil(unix_millis),
+    2 Exhausted,
+    3 TimeOutOfRange,
+    4 NodeOutOfRange,
 });
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct IdGenerator {
-    kind: IdScheme,
+    scheme: IdScheme,
     node: u64,
     regression_policy: ClockRegressionPolicy,
     /// Timestamp of the last ID, in milliseconds since the scheme's epoch.
     last_time: Option<u64>,
     /// The sequence counter. Snowflake schemes reset it every millisecond.
-    count: u64,
-    /// `count` at the start of the millisecond, to detect wraparound.
-    first_count: u64,
+    sequence: u64,
+    /// `sequence` at the start of the millisecond, to detect wraparound.
+    first_sequence: u64,
     random: u128,
 }
 
 impl IdGenerator {
     #[must_use]
-    pub const fn new(kind: IdScheme, node: u64, regression_policy: ClockRegressionPolicy) -> Self {
-        Self { kind, node, regression_policy, last_time: None, count: 0, first_count: 0, random: 0 }
+    pub const fn new(
+        scheme: IdScheme,
+        node: u64,
+        regression_policy: ClockRegressionPolicy,
+    ) -> Self {
+        Self {
+            scheme,
+            node,
+            regression_policy,
+            last_time: None,
+            sequence: 0,
+            first_sequence: 0,
+            random: 0,
+        }
     }
 
     /// Restores the counter of a counter-based scheme. Time-based schemes are unaffected.
     #[must_use]
     pub const fn with_issued(mut self, issued: u64) -> Self {
-        if matches!(self.kind, IdScheme::Increment | IdScheme::Composite) {
-            self.count = issued;
+        if matches!(self.scheme, IdScheme::Increment | IdScheme::Composite) {
+            self.sequence = issued;
         }
         self
     }
 
     /// A generator whose last ID was `id`.
     #[must_use]
-    pub fn resume_after(kind: IdScheme, id: u128) -> Self {
-        let parts = kind.parts(id);
-        let mut generator = Self::new(kind, parts.node, ClockRegressionPolicy::Refuse);
+    pub fn resume_after(scheme: IdScheme, id: u128) -> Self {
+        let parts = scheme.components(id);
+        let mut generator = Self::new(scheme, parts.node, ClockRegressionPolicy::Refuse);
         generator.last_time = Some(parts.time);
-        generator.count = parts.sequence;
-        generator.first_count = if kind == IdScheme::Instagram { parts.sequence } else { 0 };
+        generator.sequence = parts.sequence;
+        generator.first_sequence = if scheme == IdScheme::Instagram { parts.sequence } else { 0 };
         generator.random = parts.random;
         generator
     }
 
     #[must_use]
-    pub const fn kind(&self) -> IdScheme {
-        self.kind
+    pub const fn scheme(&self) -> IdScheme {
+        self.scheme
     }
 
-    /// `now` is the local clock, in Unix milliseconds.
-    pub fn generate(&mut self, now: u64, rng: &mut Rng) -> Result<u128, GenerateError> {
-        let fields = self.kind.fields();
-        let nodes = self.kind.max_nodes();
-        if nodes > 0 && self.node >= nodes {
-            return Err(GenerateError::Node);
+    /// `now_millis` is the local clock, in Unix milliseconds.
+    pub fn generate(&mut self, now_millis: u64, rng: &mut Rng) -> Result<u128, GenerateError> {
+        let fields = self.scheme.fields();
+        let max_nodes = self.scheme.max_nodes();
+        if max_nodes > 0 && self.node >= max_nodes {
+            return Err(GenerateError::NodeOutOfRange);
         }
         let mut parts = IdComponents { node: self.node, ..IdComponents::default() };
-        match self.kind {
+        match self.scheme {
             IdScheme::Increment | IdScheme::Composite => {
                 let bits = width(fields, |role| role == FieldRole::Sequence);
-                let next = self.count.checked_add(1).ok_or(GenerateError::Full)?;
+                let next = self.sequence.checked_add(1).ok_or(GenerateError::Exhausted)?;
                 if low_bits(u128::from(next), bits) != u128::from(next) {
-                    return Err(GenerateError::Full);
+                    return Err(GenerateError::Exhausted);
                 }
-                self.count = next;
+                self.sequence = next;
                 parts.sequence = next;
             }
             IdScheme::Uuid4 => parts.random = random_u128(rng),
             IdScheme::Uuid7 | IdScheme::Ulid => {
-                let time = self.since_epoch(now)?;
+                let time = self.since_epoch(now_millis)?;
                 let bits = width(fields, |role| role == FieldRole::Random);
                 // If the clock stalls or regresses, keep the timestamp and increment the random
                 // bits.
@@ -122,7 +134,7 @@ impl IdGenerator {
                 parts.random = if self.last_time.is_none_or(|last| time > last) {
                     low_bits(random_u128(rng), bits)
                 } else if self.random == low_bits(u128::MAX, bits) {
-                    return Err(GenerateError::Full);
+                    return Err(GenerateError::Exhausted);
                 } else {
                     self.random + 1
                 };
@@ -130,7 +142,7 @@ impl IdGenerator {
                 self.last_time = Some(parts.time);
             }
             IdScheme::Snowflake | IdScheme::Discord | IdScheme::Instagram => {
-                parts.time = self.since_epoch(now)?;
+                parts.time = self.since_epoch(now_millis)?;
                 parts.sequence = self.next_sequence(parts.time)?;
                 self.last_time = Some(parts.time);
             }
@@ -139,39 +151,41 @@ impl IdGenerator {
     }
 
     /// Fails if the result does not fit the timestamp field.
-    fn since_epoch(&self, now: u64) -> Result<u64, GenerateError> {
-        let bits = width(self.kind.fields(), |role| matches!(role, FieldRole::Time(_)));
-        let time = now.checked_sub(self.kind.epoch().unwrap_or(0)).ok_or(GenerateError::Time)?;
-        if time >> bits == 0 { Ok(time) } else { Err(GenerateError::Time) }
+    fn since_epoch(&self, now_millis: u64) -> Result<u64, GenerateError> {
+        let bits = width(self.scheme.fields(), |role| matches!(role, FieldRole::Time { .. }));
+        let time = now_millis
+            .checked_sub(self.scheme.epoch().unwrap_or(0))
+            .ok_or(GenerateError::TimeOutOfRange)?;
+        if time >> bits == 0 { Ok(time) } else { Err(GenerateError::TimeOutOfRange) }
     }
 
     fn next_sequence(&mut self, time: u64) -> Result<u64, GenerateError> {
-        let bits = width(self.kind.fields(), |role| role == FieldRole::Sequence);
-        let epoch = self.kind.epoch().unwrap_or(0);
+        let bits = width(self.scheme.fields(), |role| role == FieldRole::Sequence);
+        let epoch = self.scheme.epoch().unwrap_or(0);
         // Instagram uses a database sequence, which never resets.
-        let is_continuous = self.kind == IdScheme::Instagram;
+        let is_continuous = self.scheme == IdScheme::Instagram;
         match self.last_time {
             Some(last) if time < last && self.regression_policy != ClockRegressionPolicy::Trust => {
                 return Err(match self.regression_policy {
                     ClockRegressionPolicy::Refuse => GenerateError::ClockRegression(last - time),
                     ClockRegressionPolicy::Wait | ClockRegressionPolicy::Trust => {
-                        GenerateError::Wait(epoch + last)
+                        GenerateError::WaitUntil(epoch + last)
                     }
                 });
             }
             Some(last) if time == last => {
-                let next = self.count.wrapping_add(1);
-                if next.wrapping_sub(self.first_count) >> bits != 0 {
-                    return Err(GenerateError::Wait(epoch + time + 1));
+                let next = self.sequence.wrapping_add(1);
+                if next.wrapping_sub(self.first_sequence) >> bits != 0 {
+                    return Err(GenerateError::WaitUntil(epoch + time + 1));
                 }
-                self.count = next;
+                self.sequence = next;
             }
             Some(_) | None => {
-                self.count = if is_continuous { self.count.wrapping_add(1) } else { 0 };
-                self.first_count = self.count;
+                self.sequence = if is_continuous { self.sequence.wrapping_add(1) } else { 0 };
+                self.first_sequence = self.sequence;
             }
         }
-        Ok(low_bits(u128::from(self.count), bits) as u64)
+        Ok(low_bits(u128::from(self.sequence), bits) as u64)
     }
 }
 
@@ -191,16 +205,16 @@ mod tests {
     }
 
     #[test]
-    fn a_machine_makes_4096_snowflakes_a_millisecond_and_then_waits() {
+    fn snowflake_waits_after_4096_ids_per_millisecond() {
         let mut generator = IdGenerator::new(IdScheme::Snowflake, 5, ClockRegressionPolicy::Refuse);
         let mut rng = rng();
         let ids: Vec<u128> =
             (0..4_096).map_while(|_| generator.generate(NOW, &mut rng).ok()).collect();
         assert_eq!(ids.len(), 4_096);
         assert!(ids.windows(2).all(|pair| pair[1] == pair[0] + 1));
-        assert_eq!(generator.generate(NOW, &mut rng), Err(GenerateError::Wait(NOW + 1)));
+        assert_eq!(generator.generate(NOW, &mut rng), Err(GenerateError::WaitUntil(NOW + 1)));
         let next = generator.generate(NOW + 1, &mut rng).unwrap();
-        assert_eq!(IdScheme::Snowflake.parts(next).sequence, 0);
+        assert_eq!(IdScheme::Snowflake.components(next).sequence, 0);
         assert_eq!(IdScheme::Snowflake.node_id(next), Some(5));
         assert_eq!(IdScheme::Snowflake.timestamp(next), Some(NOW + 1));
     }
@@ -213,7 +227,7 @@ mod tests {
         generator.generate(NOW - 1, &mut rng).unwrap();
         let mut ids: Vec<u128> =
             (0..1_024).map_while(|_| generator.generate(NOW, &mut rng).ok()).collect();
-        assert_eq!(generator.generate(NOW, &mut rng), Err(GenerateError::Wait(NOW + 1)));
+        assert_eq!(generator.generate(NOW, &mut rng), Err(GenerateError::WaitUntil(NOW + 1)));
         ids.sort_unstable();
         ids.dedup();
         assert_eq!(ids.len(), 1_024);
@@ -232,23 +246,26 @@ mod tests {
             generate(ClockRegressionPolicy::Refuse).1,
             Err(GenerateError::ClockRegression(7))
         );
-        assert_eq!(generate(ClockRegressionPolicy::Wait).1, Err(GenerateError::Wait(NOW + 7)));
-        let (first, again) = generate(ClockRegressionPolicy::Trust);
-        assert_eq!(first, again, "trusting a regressed clock should produce a duplicate");
+        assert_eq!(generate(ClockRegressionPolicy::Wait).1, Err(GenerateError::WaitUntil(NOW + 7)));
+        let (first, after_regression) = generate(ClockRegressionPolicy::Trust);
+        assert_eq!(
+            first, after_regression,
+            "trusting a regressed clock should produce a duplicate"
+        );
     }
 
     #[test]
     fn uuid7_and_ulid_are_monotonic_despite_clock_regression() {
-        for kind in [IdScheme::Uuid7, IdScheme::Ulid] {
-            let mut generator = IdGenerator::new(kind, 0, ClockRegressionPolicy::Refuse);
+        for scheme in [IdScheme::Uuid7, IdScheme::Ulid] {
+            let mut generator = IdGenerator::new(scheme, 0, ClockRegressionPolicy::Refuse);
             let mut rng = rng();
             let mut last = 0;
-            for now in [NOW, NOW, NOW + 3, NOW - 900, NOW + 3, NOW + 4] {
-                let id = generator.generate(now, &mut rng).unwrap();
+            for now_millis in [NOW, NOW, NOW + 3, NOW - 900, NOW + 3, NOW + 4] {
+                let id = generator.generate(now_millis, &mut rng).unwrap();
                 assert!(id > last);
                 last = id;
             }
-            assert_eq!(kind.timestamp(last), Some(NOW + 4));
+            assert_eq!(scheme.timestamp(last), Some(NOW + 4));
         }
     }
 
@@ -260,36 +277,37 @@ mod tests {
         let mut rng = rng();
         let last = generator.generate(NOW, &mut rng).unwrap();
         assert_eq!(last as u16, u16::MAX);
-        assert_eq!(generator.generate(NOW, &mut rng), Err(GenerateError::Full));
+        assert_eq!(generator.generate(NOW, &mut rng), Err(GenerateError::Exhausted));
         assert!(generator.generate(NOW + 1, &mut rng).is_ok());
     }
 
     #[test]
     fn out_of_range_components_are_errors() {
         let mut rng = rng();
-        let mut generate = |kind, node, now| {
-            IdGenerator::new(kind, node, ClockRegressionPolicy::Trust).generate(now, &mut rng)
+        let mut generate = |scheme, node, now_millis| {
+            IdGenerator::new(scheme, node, ClockRegressionPolicy::Trust)
+                .generate(now_millis, &mut rng)
         };
-        for kind in [
+        for scheme in [
             IdScheme::Snowflake,
             IdScheme::Discord,
             IdScheme::Instagram,
             IdScheme::Ulid,
             IdScheme::Uuid7,
         ] {
-            assert_eq!(generate(kind, 0, u64::MAX), Err(GenerateError::Time));
+            assert_eq!(generate(scheme, 0, u64::MAX), Err(GenerateError::TimeOutOfRange));
         }
-        assert_eq!(generate(IdScheme::Snowflake, 0, 0), Err(GenerateError::Time));
-        assert_eq!(generate(IdScheme::Snowflake, 1_024, NOW), Err(GenerateError::Node));
-        assert_eq!(generate(IdScheme::Composite, 65_536, NOW), Err(GenerateError::Node));
-        for kind in [IdScheme::Increment, IdScheme::Uuid4, IdScheme::Composite] {
-            assert!(generate(kind, 9, u64::MAX).is_ok());
+        assert_eq!(generate(IdScheme::Snowflake, 0, 0), Err(GenerateError::TimeOutOfRange));
+        assert_eq!(generate(IdScheme::Snowflake, 1_024, NOW), Err(GenerateError::NodeOutOfRange));
+        assert_eq!(generate(IdScheme::Composite, 65_536, NOW), Err(GenerateError::NodeOutOfRange));
+        for scheme in [IdScheme::Increment, IdScheme::Uuid4, IdScheme::Composite] {
+            assert!(generate(scheme, 9, u64::MAX).is_ok());
         }
         let mut generator = IdGenerator::new(IdScheme::Composite, 0, ClockRegressionPolicy::Trust);
-        generator.count = (1 << 36) - 1;
-        assert_eq!(generator.generate(0, &mut rng), Err(GenerateError::Full));
+        generator.sequence = (1 << 36) - 1;
+        assert_eq!(generator.generate(0, &mut rng), Err(GenerateError::Exhausted));
         let mut generator = IdGenerator::new(IdScheme::Increment, 0, ClockRegressionPolicy::Trust);
-        generator.count = u64::MAX;
-        assert_eq!(generator.generate(0, &mut rng), Err(GenerateError::Full));
+        generator.sequence = u64::MAX;
+        assert_eq!(generator.generate(0, &mut rng), Err(GenerateError::Exhausted));
     }
 }

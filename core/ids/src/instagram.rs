@@ -9,7 +9,7 @@ use super::layout::{BitField, FieldRole};
 pub const EPOCH: u64 = 1_314_220_021_721;
 
 pub const FIELDS: &[BitField] = &[
-    BitField::new("time", 41, FieldRole::Time(EPOCH)),
+    BitField::new("time", 41, FieldRole::Time { epoch: EPOCH }),
     BitField::new("shard", 13, FieldRole::Node),
     BitField::new("sequence", 10, FieldRole::Sequence),
 ];

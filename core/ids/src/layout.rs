@@ -5,7 +5,9 @@ pub enum FieldRole {
     /// Always has this value, like a sign bit or a UUID version.
     Fixed(u64),
     /// Milliseconds since `epoch`, which is in Unix milliseconds.
-    Time(u64),
+    Time {
+        epoch: u64,
+    },
     /// Node, machine or shard number.
     Node,
     /// The type of the identified entity.
@@ -57,17 +59,17 @@ pub fn width(fields: &[BitField], predicate: impl Fn(FieldRole) -> bool) -> u32 
 pub fn pack(fields: &[BitField], mut parts: IdComponents) -> u128 {
     let (mut id, mut shift) = (0, 0);
     for field in fields.iter().rev() {
-        let next = |from: &mut u64| {
-            let value = low_bits(u128::from(*from), field.bits);
-            *from = from.checked_shr(field.bits).unwrap_or(0);
+        let take_bits = |component: &mut u64| {
+            let value = low_bits(u128::from(*component), field.bits);
+            *component = component.checked_shr(field.bits).unwrap_or(0);
             value
         };
         let value = match field.role {
-            FieldRole::Fixed(bits) => low_bits(u128::from(bits), field.bits),
-            FieldRole::Time(_) => next(&mut parts.time),
-            FieldRole::Node => next(&mut parts.node),
-            FieldRole::TypeTag => next(&mut parts.type_tag),
-            FieldRole::Sequence => next(&mut parts.sequence),
+            FieldRole::Fixed(constant) => low_bits(u128::from(constant), field.bits),
+            FieldRole::Time { .. } => take_bits(&mut parts.time),
+            FieldRole::Node => take_bits(&mut parts.node),
+            FieldRole::TypeTag => take_bits(&mut parts.type_tag),
+            FieldRole::Sequence => take_bits(&mut parts.sequence),
             FieldRole::Random => {
                 let value = low_bits(parts.random, field.bits);
                 parts.random = parts.random.checked_shr(field.bits).unwrap_or(0);
@@ -93,15 +95,15 @@ pub fn values(fields: &[BitField], id: u128) -> impl Iterator<Item = (BitField, 
 pub fn unpack(fields: &[BitField], id: u128) -> IdComponents {
     let mut parts = IdComponents::default();
     for (field, value) in values(fields, id) {
-        let into = |number: &mut u64| {
+        let append_bits = |number: &mut u64| {
             *number = number.checked_shl(field.bits).unwrap_or(0) | value as u64;
         };
         match field.role {
             FieldRole::Fixed(_) => {}
-            FieldRole::Time(_) => into(&mut parts.time),
-            FieldRole::Node => into(&mut parts.node),
-            FieldRole::TypeTag => into(&mut parts.type_tag),
-            FieldRole::Sequence => into(&mut parts.sequence),
+            FieldRole::Time { .. } => append_bits(&mut parts.time),
+            FieldRole::Node => append_bits(&mut parts.node),
+            FieldRole::TypeTag => append_bits(&mut parts.type_tag),
+            FieldRole::Sequence => append_bits(&mut parts.sequence),
             FieldRole::Random => parts.random = parts.random << field.bits | value,
         }
     }
@@ -115,7 +117,7 @@ mod tests {
     #[test]
     fn split_component_round_trips() {
         let fields = [
-            BitField::new("time", 8, FieldRole::Time(0)),
+            BitField::new("time", 8, FieldRole::Time { epoch: 0 }),
             BitField::new("high", 4, FieldRole::Random),
             BitField::new("variant", 2, FieldRole::Fixed(2)),
             BitField::new("low", 6, FieldRole::Random),

@@ -62,9 +62,10 @@ impl LeafPages {
     }
 
     pub fn insert(&mut self, key: u128) -> LeafInsert {
-        let last = self.leaves.last_key_value().map_or(0, |(low, _)| *low);
+        let rightmost_bound =
+            self.leaves.last_key_value().map_or(0, |(lower_bound, _)| *lower_bound);
         // The first leaf begins at zero, so there is always one.
-        let Some((&low, leaf)) = self.leaves.range_mut(..=key).next_back() else {
+        let Some((&lower_bound, leaf)) = self.leaves.range_mut(..=key).next_back() else {
             return LeafInsert::Duplicate;
         };
         if self.inserts.is_multiple_of(WINDOW_INSERTS) {
@@ -78,24 +79,28 @@ impl LeafPages {
         }
         let Err(index) = leaf.keys.binary_search(&key) else { return LeafInsert::Duplicate };
         self.len += 1;
-        self.rightmost_inserts += u64::from(low == last);
+        self.rightmost_inserts += u64::from(lower_bound == rightmost_bound);
         let keys = Rc::make_mut(&mut leaf.keys);
         if keys.len() < self.page_capacity {
             keys.insert(index, key);
             return LeafInsert::Inserted;
         }
         // Rightmost split: a new maximum starts a new leaf, leaving the old one full.
-        let at = if low == last && index == keys.len() { index } else { keys.len() / 2 };
-        let mut upper = keys.split_off(at);
-        if index < at || at < self.page_capacity && index == at {
+        let split_index = if lower_bound == rightmost_bound && index == keys.len() {
+            index
+        } else {
+            keys.len() / 2
+        };
+        let mut upper = keys.split_off(split_index);
+        if index < split_index || split_index < self.page_capacity && index == split_index {
             keys.insert(index, key);
         } else {
-            upper.insert(index - at, key);
+            upper.insert(index - split_index, key);
         }
-        let first = upper[0];
+        let separator = upper[0];
         self.splits += 1;
         self.touches += 1;
-        self.leaves.insert(first, Leaf { keys: Rc::new(upper), last_window: window });
+        self.leaves.insert(separator, Leaf { keys: Rc::new(upper), last_window: window });
         LeafInsert::Split
     }
 
@@ -183,20 +188,21 @@ mod tests {
     }
 
     #[test]
-    fn every_key_is_found_again_and_leaves_stay_sorted() {
+    fn detects_duplicates_and_keeps_leaves_sorted() {
         for page_capacity in [0, 1, 2, 3, 5] {
             let mut leaves = LeafPages::new(page_capacity);
             let mut rng = Rng::derive(page_capacity as u64, 9);
             let keys: Vec<u128> = (0..500).map(|_| u128::from(rng.below(300))).collect();
-            let mut known = alloc::collections::BTreeSet::new();
+            let mut expected = alloc::collections::BTreeSet::new();
             for key in &keys {
-                assert_eq!(leaves.insert(*key) == LeafInsert::Duplicate, !known.insert(*key));
+                assert_eq!(leaves.insert(*key) == LeafInsert::Duplicate, !expected.insert(*key));
             }
-            let all: Vec<u128> =
+            let stored: Vec<u128> =
                 leaves.leaves.values().flat_map(|leaf| leaf.keys.iter().copied()).collect();
-            assert!(all.iter().eq(known.iter()), "page capacity {page_capacity}");
-            assert!(leaves.leaves.iter().all(|(low, leaf)| {
-                leaf.keys.len() <= page_capacity.max(2) && leaf.keys.iter().all(|key| key >= low)
+            assert!(stored.iter().eq(expected.iter()), "page capacity {page_capacity}");
+            assert!(leaves.leaves.iter().all(|(lower_bound, leaf)| {
+                leaf.keys.len() <= page_capacity.max(2)
+                    && leaf.keys.iter().all(|key| key >= lower_bound)
             }));
         }
         let mut leaves = LeafPages::new(2);

@@ -24,21 +24,21 @@
 
 extern crate alloc;
 
-pub mod civil;
 pub mod composite;
 pub mod decoder;
 pub mod generator;
 pub mod increment;
 pub mod instagram;
-pub mod kind;
 pub mod layout;
 pub mod leaf;
+pub mod scheme;
 pub mod snowflake;
+pub mod timestamp;
 pub mod ulid;
 pub mod uuid;
 
 pub use decoder::{DecodedField, DecodedId, IdDecodeError, decode};
 pub use generator::{ClockRegressionPolicy, GenerateError, IdGenerator};
-pub use kind::IdScheme;
 pub use layout::{BitField, FieldRole, IdComponents};
 pub use leaf::{LeafInsert, LeafPages};
+pub use scheme::IdScheme;

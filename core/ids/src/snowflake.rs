@@ -12,14 +12,14 @@ pub const DISCORD_EPOCH: u64 = 1_420_070_400_000;
 
 pub const TWITTER: &[BitField] = &[
     BitField::new("sign", 1, FieldRole::Fixed(0)),
-    BitField::new("time", 41, FieldRole::Time(TWITTER_EPOCH)),
+    BitField::new("time", 41, FieldRole::Time { epoch: TWITTER_EPOCH }),
     BitField::new("datacenter", 5, FieldRole::Node),
     BitField::new("worker", 5, FieldRole::Node),
     BitField::new("sequence", 12, FieldRole::Sequence),
 ];
 
 pub const DISCORD: &[BitField] = &[
-    BitField::new("time", 42, FieldRole::Time(DISCORD_EPOCH)),
+    BitField::new("time", 42, FieldRole::Time { epoch: DISCORD_EPOCH }),
     BitField::new("worker", 5, FieldRole::Node),
     BitField::new("process", 5, FieldRole::Node),
     BitField::new("increment", 12, FieldRole::Sequence),

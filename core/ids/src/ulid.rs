@@ -7,7 +7,7 @@ use super::layout::{BitField, FieldRole};
 use alloc::string::String;
 
 pub const FIELDS: &[BitField] = &[
-    BitField::new("time", 48, FieldRole::Time(0)),
+    BitField::new("time", 48, FieldRole::Time { epoch: 0 }),
     BitField::new("randomness", 80, FieldRole::Random),
 ];
 
@@ -37,7 +37,7 @@ pub fn parse(text: &str) -> Result<u128, UlidParseError> {
     for (index, byte) in text.bytes().enumerate() {
         let byte = byte.to_ascii_uppercase();
         let digit =
-            ALPHABET.iter().position(|known| *known == byte).ok_or(UlidParseError::Malformed)?;
+            ALPHABET.iter().position(|symbol| *symbol == byte).ok_or(UlidParseError::Malformed)?;
         overflow |= index == 0 && digit > 7;
         id = id << 5 | digit as u128;
     }

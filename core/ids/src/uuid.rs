@@ -16,7 +16,7 @@ pub const V4_FIELDS: &[BitField] = &[
 ];
 
 pub const V7_FIELDS: &[BitField] = &[
-    BitField::new("unix_ts_ms", 48, FieldRole::Time(0)),
+    BitField::new("unix_ts_ms", 48, FieldRole::Time { epoch: 0 }),
     BitField::new("version", 4, FieldRole::Fixed(7)),
     BitField::new("rand_a", 12, FieldRole::Random),
     BitField::new("variant", 2, FieldRole::Fixed(2)),
@@ -50,14 +50,14 @@ pub fn encode(id: u128) -> String {
 pub fn parse(text: &str) -> Option<u128> {
     let text = text.strip_prefix("urn:uuid:").unwrap_or(text);
     let text = text.strip_prefix('{').and_then(|rest| rest.strip_suffix('}')).unwrap_or(text);
-    let dashes = match text.len() {
+    let is_hyphenated = match text.len() {
         32 => false,
         36 => true,
         _ => return None,
     };
     let mut id = 0_u128;
     for (index, byte) in text.bytes().enumerate() {
-        if dashes && matches!(index, 8 | 13 | 18 | 23) {
+        if is_hyphenated && matches!(index, 8 | 13 | 18 | 23) {
             if byte != b'-' {
                 return None;
             }
@@ -79,28 +79,28 @@ mod tests {
         // Appendix A.3 gives 16 random bytes; the version and the variant are written over them.
         let random_bits =
             (random >> 80) << 74 | (random >> 64 & 0xfff) << 62 | random & ((1 << 62) - 1);
-        let four = pack(V4_FIELDS, IdComponents { random: random_bits, ..IdComponents::default() });
-        assert_eq!(encode(four), "919108f7-52d1-4320-9bac-f847db4148a8");
+        let v4 = pack(V4_FIELDS, IdComponents { random: random_bits, ..IdComponents::default() });
+        assert_eq!(encode(v4), "919108f7-52d1-4320-9bac-f847db4148a8");
         let parts = IdComponents {
             time: 1_645_557_742_000,
             random: 0xcc3 << 62 | 0x18c4_dc0c_0c07_398f,
             ..IdComponents::default()
         };
-        let seven = pack(V7_FIELDS, parts);
-        assert_eq!(encode(seven), "017f22e2-79b0-7cc3-98c4-dc0c0c07398f");
-        assert_eq!(unpack(V7_FIELDS, seven), parts);
+        let v7 = pack(V7_FIELDS, parts);
+        assert_eq!(encode(v7), "017f22e2-79b0-7cc3-98c4-dc0c0c07398f");
+        assert_eq!(unpack(V7_FIELDS, v7), parts);
     }
 
     #[test]
     fn parses_common_formats() {
         let id = parse("017f22e2-79b0-7cc3-98c4-dc0c0c07398f");
         assert!(id.is_some());
-        for same in [
+        for equivalent in [
             "017F22E279B07CC398C4DC0C0C07398F",
             "{017f22e2-79b0-7cc3-98c4-dc0c0c07398f}",
             "urn:uuid:017f22e2-79b0-7cc3-98c4-dc0c0c07398f",
         ] {
-            assert_eq!(parse(same), id);
+            assert_eq!(parse(equivalent), id);
         }
         for invalid in
             ["", "017f22e279b0-7cc3-98c4-dc0c0c07398f1", "017f22e2-79b0-7cc3-98c4-dc0c0c0739ü"]

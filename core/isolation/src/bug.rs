@@ -4,21 +4,21 @@
 #[repr(u8)]
 pub enum Bug {
     /// Write-conflict detection misses a concurrent delete.
-    BlindDeletes = 0,
+    IgnoreConcurrentDeletes = 0,
     /// Every statement takes a new snapshot, regardless of the level.
-    LateSnapshot = 1,
+    SnapshotPerStatement = 1,
     /// Garbage collection removes versions still visible to a snapshot.
     EarlyGc = 2,
     /// SSI tracks point reads but not predicate reads.
-    UntrackedSearches = 3,
+    UntrackedPredicateReads = 3,
     /// Write locks are released after the write instead of at the end of the transaction.
     EarlyUnlock = 4,
     /// Two timestamp oracles; a transaction sees the other oracle's commits late.
     TwoOracles = 5,
     /// A writer's timestamp is not pushed past reads of the rows it overwrites.
-    EarlyTimestamp = 6,
+    SkipTimestampPush = 6,
     /// A pushed transaction commits without refreshing its reads.
-    BlindRefresh = 7,
+    SkipReadRefresh = 7,
     /// SSI detects only dangerous structures of two transactions, not of three.
     TwoCyclesOnly = 8,
     /// A retry reads at the timestamp of the aborted attempt.

@@ -22,7 +22,7 @@ impl Timestamp {
 
     /// The first hybrid timestamp of a wall time in microseconds.
     #[must_use]
-    pub fn at_wall(micros: u64) -> Self {
+    pub fn from_wall_micros(micros: u64) -> Self {
         Self(micros.min(u64::MAX >> (LOGICAL_BITS + 1)) << LOGICAL_BITS | 1)
     }
 }
@@ -35,7 +35,7 @@ impl Engine {
     }
 
     /// Advances the clock to a reading of the wall clock. An older reading changes nothing.
-    pub fn observe(&mut self, reading: Timestamp) {
-        self.last_commit_ts = self.last_commit_ts.max(reading.0);
+    pub fn observe(&mut self, wall_time: Timestamp) {
+        self.last_commit_ts = self.last_commit_ts.max(wall_time.0);
     }
 }

@@ -13,8 +13,8 @@ impl Engine {
     /// Commits and releases locks. A failed transaction is rolled back instead.
     pub fn commit(&mut self, id: TransactionId) -> StatementStatus {
         match self.transactions.get_mut(id.index()) {
-            Some(it) if !it.ended && it.running.is_none() => it.ended = true,
-            Some(_) | None => return StatementStatus::Failed(TxnError::Busy),
+            Some(txn) if !txn.ended && txn.active_statement.is_none() => txn.ended = true,
+            Some(_) | None => return StatementStatus::Failed(TxnError::InvalidState),
         }
         if self.transactions[id.index()].has_failed {
             self.roll_back(id);
@@ -22,12 +22,12 @@ impl Engine {
         if !self.is_active(id) {
             let pending_failure = self.transactions[id.index()].pending_failure.take();
             return pending_failure.map_or(
-                StatementStatus::Done(StatementOutput::Ended(false)),
+                StatementStatus::Done(StatementOutput::Ended { committed: false }),
                 StatementStatus::Failed,
             );
         }
         if self.is_ssi_tracked(id) && !self.ssi.may_commit(id, &self.transactions) {
-            self.explain_dependency(id);
+            self.report_rw_dependency(id);
             self.roll_back(id);
             return StatementStatus::Failed(TxnError::SerializationFailure);
         }
@@ -38,12 +38,12 @@ impl Engine {
         }
         if self.rules(id).write_policy == WritePolicy::Optimistic {
             if let Some((other, key)) = self.validation_conflict(id) {
-                self.explain_validation_failure(id, other, key);
+                self.report_validation_failure(id, other, key);
                 self.roll_back(id);
                 return StatementStatus::Failed(TxnError::ConcurrentUpdate(other));
             }
             if let Some((other, key)) = self.lock_conflict(id) {
-                self.explain_validation_failure(id, other, key);
+                self.report_validation_failure(id, other, key);
                 self.roll_back(id);
                 return StatementStatus::Failed(TxnError::Locked(other));
             }
@@ -57,7 +57,7 @@ impl Engine {
         if self.bugs.has(Bug::EarlyGc) {
             self.prune_versions(self.last_commit_ts);
         }
-        StatementStatus::Done(StatementOutput::Ended(true))
+        StatementStatus::Done(StatementOutput::Ended { committed: true })
     }
 
     /// Finds a write committed after the snapshot that overlaps the read set or, if the level does
@@ -65,17 +65,17 @@ impl Engine {
     /// their snapshot and always pass.
     pub(super) fn validation_conflict(&self, id: TransactionId) -> Option<(TransactionId, Key)> {
         let txn = &self.transactions[id.index()];
-        let snapshot = txn.snapshot.filter(|_| txn.wrote)?;
-        let (validates_reads, is_blind) =
-            (self.rules(id).validates_reads, self.bugs.has(Bug::BlindDeletes));
+        let snapshot = txn.snapshot.filter(|_| txn.has_writes)?;
+        let (validates_reads, ignores_deletes) =
+            (self.rules(id).validates_reads, self.bugs.has(Bug::IgnoreConcurrentDeletes));
         let is_own = |row: &Row| row.versions.iter().any(|version| version.writer == id);
         let needs_validation = |(key, _): &RowId, row: &Row| {
             txn.reads.iter().any(|filter| filter.covers_key(*key))
                 || !validates_reads && is_own(row)
         };
-        let is_after_snapshot = |it: &&Version| {
-            (!is_blind || it.value.is_some())
-                && matches!(self.state(it.writer), TxnState::Committed(commit_ts) if commit_ts > snapshot)
+        let is_after_snapshot = |version: &&Version| {
+            (!ignores_deletes || version.value.is_some())
+                && matches!(self.state(version.writer), TxnState::Committed(commit_ts) if commit_ts > snapshot)
         };
         let mut rows = self.rows.iter().filter(|(row_id, row)| needs_validation(row_id, row));
         rows.find_map(|((key, _), row)| {
@@ -85,7 +85,7 @@ impl Engine {
 
     /// A pessimistic transaction that has locked a row which an optimistic one wants to commit.
     fn lock_conflict(&self, id: TransactionId) -> Option<(TransactionId, Key)> {
-        let mut touched = self.transactions[id.index()].touched.iter();
+        let mut touched = self.transactions[id.index()].touched_rows.iter();
         touched
             .find_map(|(key, _)| Some((self.locks.write_blocker(id, LockTarget::Row(*key))?, *key)))
     }
@@ -94,7 +94,7 @@ impl Engine {
     pub(super) fn publish_writes(&mut self, id: TransactionId) {
         // Sort and deduplicate.
         let touched: BTreeSet<RowId> =
-            self.transactions[id.index()].touched.iter().copied().collect();
+            self.transactions[id.index()].touched_rows.iter().copied().collect();
         for row_id in touched {
             let Some(position) = self.rows.position(&row_id) else { continue };
             let own_version =
@@ -125,9 +125,9 @@ impl Engine {
             return;
         }
         transaction.state = TxnState::Aborted;
-        transaction.running = None;
+        transaction.active_statement = None;
         self.wait_queue.retain(|waiting| *waiting != id);
-        for row_id in self.transactions[id.index()].touched.clone() {
+        for row_id in self.transactions[id.index()].touched_rows.clone() {
             let is_empty = self.rows.update(&row_id, |row| {
                 row.versions.retain(|version| version.writer != id);
                 row.versions.is_empty()
@@ -144,9 +144,10 @@ impl Engine {
         if !self.transactions[id.index()].has_row_locks {
             return;
         }
-        for row_id in self.transactions[id.index()].touched.clone() {
-            self.rows
-                .update(&row_id, |row| row.locked_by = row.locked_by.filter(|(by, _)| *by != id));
+        for row_id in self.transactions[id.index()].touched_rows.clone() {
+            self.rows.update(&row_id, |row| {
+                row.locked_by = row.locked_by.filter(|(holder, _)| *holder != id)
+            });
         }
     }
 }

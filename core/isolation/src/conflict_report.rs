@@ -42,36 +42,36 @@ impl StatementJournal {
         &mut self,
         txn: TransactionId,
         key: Key,
-        values: [Option<Value>; 2],
+        old_and_new: [Option<Value>; 2],
     ) {
         if let Some(entry) = self.entries.entry(txn).or_default().last_mut() {
-            entry.writes.push((key, values));
+            entry.writes.push((key, old_and_new));
         }
     }
 
-    pub(super) fn prune(&mut self, first: TransactionId) {
-        self.entries.extract_if(..first, |_, _| true).for_each(drop);
-        self.reports.retain(|(id, _)| *id >= first);
+    pub(super) fn prune(&mut self, first_retained: TransactionId) {
+        self.entries.extract_if(..first_retained, |_, _| true).for_each(drop);
+        self.reports.retain(|(id, _)| *id >= first_retained);
     }
 
     fn entries_of(&self, id: TransactionId) -> impl DoubleEndedIterator<Item = &JournalEntry> {
         self.entries.get(&id).into_iter().flatten()
     }
 
-    fn current(&self, id: TransactionId) -> Option<Statement> {
+    fn current_statement(&self, id: TransactionId) -> Option<Statement> {
         self.entries_of(id).next_back().map(|entry| entry.statement)
     }
 
     /// The statement most relevant to `key`. In order of preference it wrote, locked, read or
     /// gap-locked the row.
     fn conflicting_statement(&self, id: TransactionId, key: Key) -> Option<Statement> {
-        let strength = |entry: &&JournalEntry| {
+        let relevance = |entry: &&JournalEntry| {
             let covers_key =
                 read_filter(entry.statement).is_some_and(|filter| filter.covers_key(key));
-            let locks = !matches!(entry.statement, Statement::Read(_));
-            (entry.writes.iter().any(|(row, _)| *row == key), covers_key, locks)
+            let takes_locks = !matches!(entry.statement, Statement::Read(_));
+            (entry.writes.iter().any(|(row, _)| *row == key), covers_key, takes_locks)
         };
-        self.entries_of(id).max_by_key(strength).map(|entry| entry.statement)
+        self.entries_of(id).max_by_key(relevance).map(|entry| entry.statement)
     }
 
     /// Finds a key that `reader` read and `writer` wrote, with both statements.
@@ -81,9 +81,10 @@ impl StatementJournal {
         writer: TransactionId,
     ) -> Option<(Key, Statement, Statement)> {
         self.entries_of(writer).find_map(|write| {
-            write.writes.iter().find_map(|(key, values)| {
-                let matches =
-                    |filter: Filter| values.iter().flatten().any(|it| filter.matches(*key, *it));
+            write.writes.iter().find_map(|(key, old_and_new)| {
+                let matches = |filter: Filter| {
+                    old_and_new.iter().flatten().any(|it| filter.matches(*key, *it))
+                };
                 let read = self
                     .entries_of(reader)
                     .find(|entry| read_filter(entry.statement).is_some_and(matches))?;
@@ -125,61 +126,64 @@ impl Engine {
     }
 
     /// Reports that the current statement reached a row that `other` locked or changed.
-    pub(super) fn explain_conflict(&mut self, id: TransactionId, other: TransactionId) {
+    pub(super) fn report_conflict(&mut self, id: TransactionId, other: TransactionId) {
         let Some(journal) = &mut self.journal else { return };
         let key = self.transactions[id.index()].current_key;
         journal.add_report(
             id,
             other,
             key,
-            [journal.current(id), journal.conflicting_statement(other, key)],
+            [journal.current_statement(id), journal.conflicting_statement(other, key)],
         );
     }
 
     /// Reports the shortest wait-for cycle from `id` through one of `blockers`.
-    pub(super) fn explain_deadlock(&mut self, id: TransactionId, others: &[TransactionId]) {
+    pub(super) fn report_deadlock(&mut self, id: TransactionId, blockers: &[TransactionId]) {
         if self.journal.is_none() {
             return;
         }
         let mut paths: Vec<Vec<TransactionId>> =
-            others.iter().map(|it| Vec::from([id, *it])).collect();
-        let mut at = 0;
+            blockers.iter().map(|it| Vec::from([id, *it])).collect();
+        let mut path_index = 0;
         let path = loop {
-            let Some(path) = paths.get(at).cloned() else { return };
+            let Some(path) = paths.get(path_index).cloned() else { return };
             let last = path[path.len() - 1];
-            let mut next = self.locks.waits_for(last);
-            if let Some(running) = &self.transactions[last.index()].running
-                && !self.takes_locks(last, running.statement)
+            let mut next_blockers = self.locks.waits_for(last);
+            if let Some(active_statement) = &self.transactions[last.index()].active_statement
+                && !self.takes_locks(last, active_statement.statement)
             {
-                next.extend(running.waits_for);
+                next_blockers.extend(active_statement.waits_for);
             }
-            if next.contains(&id) {
+            if next_blockers.contains(&id) {
                 break path;
             }
-            next.retain(|other| paths.iter().all(|known| !known.contains(other)));
-            paths.extend(next.iter().map(|other| [&path[..], &[*other]].concat()));
-            at += 1;
+            next_blockers
+                .retain(|other| paths.iter().all(|queued_path| !queued_path.contains(other)));
+            paths.extend(next_blockers.iter().map(|other| [&path[..], &[*other]].concat()));
+            path_index += 1;
         };
-        self.explain_conflict(id, path[1]);
-        if let Some((_, report)) = self.journal.as_mut().and_then(|it| it.reports.last_mut()) {
+        self.report_conflict(id, path[1]);
+        if let Some((_, report)) =
+            self.journal.as_mut().and_then(|journal| journal.reports.last_mut())
+        {
             report.cycle =
-                path.iter().map(|it| (*it, self.transactions[it.index()].current_key)).collect();
+                path.iter().map(|txn| (*txn, self.transactions[txn.index()].current_key)).collect();
         }
     }
 
     /// Reports that `older` needed a row locked by `id`.
-    pub(super) fn explain_wound(&mut self, id: TransactionId, older: TransactionId) {
+    pub(super) fn report_wound(&mut self, id: TransactionId, older: TransactionId) {
         let Some(journal) = &mut self.journal else { return };
         let key = self.transactions[older.index()].current_key;
         journal.add_report(
             id,
             older,
             key,
-            [journal.conflicting_statement(id, key), journal.current(older)],
+            [journal.conflicting_statement(id, key), journal.current_statement(older)],
         );
     }
 
-    pub(super) fn explain_validation_failure(
+    pub(super) fn report_validation_failure(
         &mut self,
         id: TransactionId,
         other: TransactionId,
@@ -196,13 +200,13 @@ impl Engine {
 
     /// An SSI victim has an rw-antidependency on a committed writer. Reports the earliest such
     /// writer.
-    pub(super) fn explain_dependency(&mut self, id: TransactionId) {
+    pub(super) fn report_rw_dependency(&mut self, id: TransactionId) {
         let Some(journal) = &mut self.journal else { return };
-        let committed = |other: &TransactionId| match self.transactions[other.index()].state {
-            TxnState::Committed(at) => Some((at, *other)),
+        let with_commit_ts = |other: &TransactionId| match self.transactions[other.index()].state {
+            TxnState::Committed(commit_ts) => Some((commit_ts, *other)),
             TxnState::Active | TxnState::Aborted => None,
         };
-        if let Some((_, other)) = self.ssi.writers(id).iter().filter_map(committed).min()
+        if let Some((_, other)) = self.ssi.writers(id).iter().filter_map(with_commit_ts).min()
             && let Some((key, read, write)) = journal.rw_dependency(id, other)
         {
             journal.add_report(id, other, key, [Some(read), Some(write)]);

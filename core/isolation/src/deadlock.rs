@@ -47,18 +47,18 @@ impl Engine {
     pub(super) fn abort_younger(
         &mut self,
         id: TransactionId,
-        running: ActiveStatement,
+        active_statement: ActiveStatement,
         other: TransactionId,
     ) -> StatementStatus {
         if self.deadlock_policy == DeadlockPolicy::WaitDie {
             return self.fail(id, TxnError::Died(other));
         }
-        self.explain_wound(other, id);
-        match self.transactions[other.index()].running {
+        self.report_wound(other, id);
+        match self.transactions[other.index()].active_statement {
             Some(_) => self.aborted_waiters.push((other, TxnError::Wounded(id))),
             None => self.transactions[other.index()].pending_failure = Some(TxnError::Wounded(id)),
         }
         self.roll_back(other);
-        self.run_statement(id, running)
+        self.run_statement(id, active_statement)
     }
 }

@@ -86,14 +86,14 @@ impl Engine {
     }
 
     /// Begins the next transaction of a session. `previous` matters only to `Bug::ReusedTimestamp`.
-    pub fn begin_after(&mut self, last: TransactionId, level: IsolationLevel) -> TransactionId {
+    pub fn begin_after(&mut self, previous: TransactionId, level: IsolationLevel) -> TransactionId {
         let id = self.begin(level);
-        let last = &self.transactions[last.index()];
+        let previous = &self.transactions[previous.index()];
         if self.bugs.has(Bug::ReusedTimestamp)
-            && last.state == TxnState::Aborted
+            && previous.state == TxnState::Aborted
             && level.rules().read_policy == ReadPolicy::TransactionSnapshot
         {
-            self.transactions[id.index()].read_ts = last.read_ts.or(last.snapshot);
+            self.transactions[id.index()].read_ts = previous.read_ts.or(previous.snapshot);
         }
         id
     }
@@ -108,10 +108,10 @@ impl Engine {
         let row_snapshot =
             self.bugs.has(Bug::RowSnapshots).then(|| self.snapshot_for_row(id, statement));
         let Some(transaction) = self.transactions.get_mut(id.index()) else {
-            return StatementStatus::Failed(TxnError::Busy);
+            return StatementStatus::Failed(TxnError::InvalidState);
         };
-        if transaction.ended || transaction.running.is_some() {
-            return StatementStatus::Failed(TxnError::Busy);
+        if transaction.ended || transaction.active_statement.is_some() {
+            return StatementStatus::Failed(TxnError::InvalidState);
         }
         if transaction.state != TxnState::Active || transaction.has_failed {
             return StatementStatus::Failed(
@@ -122,7 +122,7 @@ impl Engine {
         if rules.first_writer_wins {
             transaction.read_ts = Some(last_commit_ts);
         } else if rules.read_policy == ReadPolicy::StatementSnapshot
-            || self.bugs.has(Bug::LateSnapshot)
+            || self.bugs.has(Bug::SnapshotPerStatement)
         {
             transaction.snapshot = None;
         } else if row_snapshot.is_some() {
@@ -152,18 +152,18 @@ impl Engine {
             journal.record_statement(id, statement);
         }
         if transaction.read_only.is_some()
-            && let Some(step) = self.admit_read_only(id, statement)
+            && let Some(status) = self.admit_read_only(id, statement)
         {
-            return step;
+            return status;
         }
-        let locks = self.takes_locks(id, statement);
+        let takes_locks = self.takes_locks(id, statement);
         if let Statement::Read(filter) = statement
-            && !locks
+            && !takes_locks
             && !self.access_log.is_enabled()
             && rules.write_policy != WritePolicy::TimestampOrdered
         {
             let tracked = self.is_ssi_tracked(id)
-                && (filter.is_point_lookup() || !self.bugs.has(Bug::UntrackedSearches));
+                && (filter.is_point_lookup() || !self.bugs.has(Bug::UntrackedPredicateReads));
             let (rows, writers) = self.read(id, filter, tracked);
             let may_read = !tracked || self.ssi.on_read(id, filter, &writers, &self.transactions);
             return match may_read {
@@ -172,7 +172,7 @@ impl Engine {
             };
         }
         let rows = match statement {
-            _ if locks => VecDeque::new(),
+            _ if takes_locks => VecDeque::new(),
             Statement::Read(filter)
             | Statement::Lock(filter, _)
             | Statement::Update(filter, _)
@@ -180,12 +180,16 @@ impl Engine {
             Statement::Insert(..) => VecDeque::new(),
         };
         let logs_reads = self.access_log.is_enabled()
-            && (!locks || rules.write_policy == WritePolicy::FirstUpdaterWins);
-        let seen = if logs_reads { self.visible_versions(id, statement) } else { Vec::new() };
-        let running =
-            ActiveStatement { rows, read_versions: seen, ..ActiveStatement::new(statement) };
+            && (!takes_locks || rules.write_policy == WritePolicy::FirstUpdaterWins);
+        let read_versions =
+            if logs_reads { self.visible_versions(id, statement) } else { Vec::new() };
+        let active_statement = ActiveStatement {
+            rows,
+            read_versions: read_versions,
+            ..ActiveStatement::new(statement)
+        };
         match self.track_statement(id, statement) {
-            true => self.run_statement(id, running),
+            true => self.run_statement(id, active_statement),
             false => self.fail(id, TxnError::SerializationFailure),
         }
     }
@@ -194,9 +198,9 @@ impl Engine {
     fn snapshot_for_row(&mut self, id: TransactionId, statement: Statement) -> u64 {
         let Some(Filter::Key(key)) = read_filter(statement) else { return self.last_commit_ts };
         let mut snapshots = core::mem::take(&mut self.row_snapshots);
-        snapshots.retain(|(by, ..)| self.is_open(*by));
+        snapshots.retain(|(txn, ..)| self.is_open(*txn));
         let existing =
-            snapshots.iter().find(|(by, row_key, _)| (*by, *row_key) == (id, key)).map(|it| it.2);
+            snapshots.iter().find(|(txn, row_key, _)| (*txn, *row_key) == (id, key)).map(|it| it.2);
         snapshots.extend(existing.is_none().then_some((id, key, self.last_commit_ts)));
         self.row_snapshots = snapshots;
         existing.unwrap_or(self.last_commit_ts)
@@ -206,7 +210,9 @@ impl Engine {
     /// abort.
     pub(super) fn track_statement(&mut self, id: TransactionId, statement: Statement) -> bool {
         match read_filter(statement).filter(|_| self.is_ssi_tracked(id)) {
-            Some(filter) if filter.is_point_lookup() || !self.bugs.has(Bug::UntrackedSearches) => {
+            Some(filter)
+                if filter.is_point_lookup() || !self.bugs.has(Bug::UntrackedPredicateReads) =>
+            {
                 self.track_read(id, filter)
             }
             _ => true,
@@ -221,21 +227,24 @@ impl Engine {
             return Some((id, StatementStatus::Failed(failure)));
         }
         let can_resume = |id: &TransactionId| {
-            let Some(running) = &self.transactions[id.index()].running else { return false };
-            if self.takes_locks(*id, running.statement) {
+            let Some(active_statement) = &self.transactions[id.index()].active_statement else {
+                return false;
+            };
+            if self.takes_locks(*id, active_statement.statement) {
                 // A lock that was granted meanwhile can turn a wait into a forbidden one.
                 let blockers = self.locks.waits_for(*id);
                 return blockers.is_empty() || self.forbidden_wait(*id, &blockers).is_some();
             }
-            running.lock_released || running.waits_for.is_some_and(|other| !self.is_active(other))
+            active_statement.lock_released
+                || active_statement.waits_for.is_some_and(|other| !self.is_active(other))
         };
         let index = self.wait_queue.iter().position(can_resume)?;
         let id = self.wait_queue.remove(index);
-        let running = self.transactions[id.index()].running.take()?;
+        let active_statement = self.transactions[id.index()].active_statement.take()?;
         if self.transactions[id.index()].read_only == Some(SnapshotSafety::Deferred) {
-            return Some((id, self.execute_general(id, running.statement)));
+            return Some((id, self.execute_general(id, active_statement.statement)));
         }
-        Some((id, self.run_statement(id, *running)))
+        Some((id, self.run_statement(id, *active_statement)))
     }
 
     #[must_use]
@@ -267,16 +276,16 @@ impl Engine {
     pub(super) fn fail(&mut self, id: TransactionId, failure: TxnError) -> StatementStatus {
         match failure {
             TxnError::ConcurrentUpdate(other) | TxnError::Locked(other) | TxnError::Died(other) => {
-                self.explain_conflict(id, other);
+                self.report_conflict(id, other);
             }
-            TxnError::SerializationFailure => self.explain_dependency(id),
+            TxnError::SerializationFailure => self.report_rw_dependency(id),
             _ => {}
         }
         let transaction = &mut self.transactions[id.index()];
         match transaction.savepoints.last().copied() {
-            Some(last) if !transaction.level.survives_statement_error() => {
+            Some(savepoint) if !transaction.level.survives_statement_error() => {
                 transaction.has_failed = true;
-                self.roll_back_to(id, last);
+                self.roll_back_to(id, savepoint);
             }
             _ => self.roll_back(id),
         }
@@ -287,28 +296,28 @@ impl Engine {
     pub(super) fn wait(
         &mut self,
         id: TransactionId,
-        mut running: ActiveStatement,
-        (other, since): (TransactionId, VersionId),
+        mut active_statement: ActiveStatement,
+        (other, held_since): (TransactionId, VersionId),
     ) -> StatementStatus {
         if self.forbidden_wait(id, &[other]).is_some() {
-            return self.abort_younger(id, running, other);
+            return self.abort_younger(id, active_statement, other);
         }
         let mut next = Some(other);
         while let Some(waited_for) = next {
             if waited_for == id {
-                self.explain_deadlock(id, &[other]);
+                self.report_deadlock(id, &[other]);
                 return self.fail(id, TxnError::Deadlock);
             }
-            let running = self.transactions[waited_for.index()].running.as_ref();
-            next = running.and_then(|running| running.waits_for);
+            let active_statement = self.transactions[waited_for.index()].active_statement.as_ref();
+            next = active_statement.and_then(|active_statement| active_statement.waits_for);
         }
-        (running.waits_for, running.held_since) = (Some(other), since);
-        self.enqueue_waiter(id, running);
+        (active_statement.waits_for, active_statement.held_since) = (Some(other), held_since);
+        self.enqueue_waiter(id, active_statement);
         StatementStatus::Blocked(other)
     }
 
-    pub(super) fn enqueue_waiter(&mut self, id: TransactionId, running: ActiveStatement) {
-        self.transactions[id.index()].running = Some(Box::new(running));
+    pub(super) fn enqueue_waiter(&mut self, id: TransactionId, active_statement: ActiveStatement) {
+        self.transactions[id.index()].active_statement = Some(Box::new(active_statement));
         self.wait_queue.push(id);
     }
 }

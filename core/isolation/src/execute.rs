@@ -18,60 +18,61 @@ impl Engine {
     pub(super) fn run_statement(
         &mut self,
         id: TransactionId,
-        mut running: ActiveStatement,
+        mut active_statement: ActiveStatement,
     ) -> StatementStatus {
-        (running.waits_for, running.lock_released) = (None, false);
-        if self.takes_locks(id, running.statement) {
-            return self.execute_locking(id, running);
+        (active_statement.waits_for, active_statement.lock_released) = (None, false);
+        if self.takes_locks(id, active_statement.statement) {
+            return self.execute_locking(id, active_statement);
         }
         if self.rules(id).write_policy == WritePolicy::TimestampOrdered {
-            return self.execute_ordered(id, running);
+            return self.execute_ordered(id, active_statement);
         }
-        if let Statement::Read(_) = running.statement {
-            let rows = running.rows.iter().filter_map(|(row_id, _)| {
+        if let Statement::Read(_) = active_statement.statement {
+            let rows = active_statement.rows.iter().filter_map(|(row_id, _)| {
                 let row = self.rows.get(row_id)?;
                 Some((row_id.0, self.visible_version(id, row)?.value?))
             });
             let mut rows: Vec<(Key, Value)> = rows.collect();
             rows.sort();
-            self.log_read(id, &mut running);
+            self.log_read(id, &mut active_statement);
             return StatementStatus::Done(StatementOutput::Rows(rows.into()));
         }
-        if let Statement::Insert(key, value) = running.statement {
-            return self.insert(id, (key, value), running);
+        if let Statement::Insert(key, value) = active_statement.statement {
+            return self.insert(id, (key, value), active_statement);
         }
-        while let Some((row_id, version_id)) = running.rows.front().copied() {
+        while let Some((row_id, version_id)) = active_statement.rows.front().copied() {
             self.transactions[id.index()].current_key = row_id.0;
             let holder = self.rows.get(&row_id).and_then(|row| self.lock_holder(id, row));
             if holder.is_some()
-                && let Some(by) = self.concurrent_updater(id, (row_id, version_id))
+                && let Some(updater) = self.concurrent_updater(id, (row_id, version_id))
             {
-                return self.fail(id, TxnError::ConcurrentUpdate(by));
+                return self.fail(id, TxnError::ConcurrentUpdate(updater));
             }
-            match (holder, running.statement) {
+            match (holder, active_statement.statement) {
                 (Some((other, _)), Statement::Lock(_, WaitPolicy::NoWait)) => {
                     return self.fail(id, TxnError::Locked(other));
                 }
                 (Some(_), Statement::Lock(_, WaitPolicy::Skip)) => {
-                    running.rows.pop_front();
+                    active_statement.rows.pop_front();
                     continue;
                 }
-                (Some(other), _) => return self.wait(id, running, other),
+                (Some(other), _) => return self.wait(id, active_statement, other),
                 (None, _) => {}
             }
-            running.rows.pop_front();
-            if let Err(failure) = self.apply_to_row(id, (row_id, version_id), &mut running) {
+            active_statement.rows.pop_front();
+            if let Err(failure) = self.apply_to_row(id, (row_id, version_id), &mut active_statement)
+            {
                 return self.fail(id, failure);
             }
         }
-        running.result_rows.sort();
-        self.log_read(id, &mut running);
-        StatementStatus::Done(match running.statement {
+        active_statement.result_rows.sort();
+        self.log_read(id, &mut active_statement);
+        StatementStatus::Done(match active_statement.statement {
             Statement::Read(_) | Statement::Lock(..) => {
-                StatementOutput::Rows(running.result_rows.into())
+                StatementOutput::Rows(active_statement.result_rows.into())
             }
             Statement::Update(..) | Statement::Delete(_) | Statement::Insert(..) => {
-                StatementOutput::Changed(running.affected_rows)
+                StatementOutput::RowsAffected(active_statement.affected_rows)
             }
         })
     }
@@ -87,8 +88,8 @@ impl Engine {
             return None;
         }
         let newest = self.latest_committed(self.rows.get(&row_id)?)?;
-        let is_blind = newest.value.is_none() && self.bugs.has(Bug::BlindDeletes);
-        (newest.id > version_id && !is_blind).then_some(newest.writer)
+        let ignores_delete = newest.value.is_none() && self.bugs.has(Bug::IgnoreConcurrentDeletes);
+        (newest.id > version_id && !ignores_delete).then_some(newest.writer)
     }
 
     /// Inserts a row. The uniqueness check waits for any active writer of the same key.
@@ -96,7 +97,7 @@ impl Engine {
         &mut self,
         id: TransactionId,
         row: (Key, Value),
-        mut running: ActiveStatement,
+        mut active_statement: ActiveStatement,
     ) -> StatementStatus {
         let (key, value) = row;
         let same_key =
@@ -108,10 +109,10 @@ impl Engine {
         let newest = || same_key().filter_map(|(_, row)| effective_version(row));
         let other = newest().find(|it| it.writer != id && self.is_active(it.writer));
         if let Some(other) = other {
-            return self.wait(id, running, (other.writer, other.id));
+            return self.wait(id, active_statement, (other.writer, other.id));
         }
         if newest().any(|version| version.value.is_some()) {
-            return self.fail(id, TxnError::Exists);
+            return self.fail(id, TxnError::DuplicateKey);
         }
         // A re-insert creates a new row, so it causes no write conflict with a concurrent delete.
         // PostgreSQL allows it while the old row is still visible, which is not serializable.
@@ -125,23 +126,26 @@ impl Engine {
         let incarnation = same_key().last().map_or(0, |((_, incarnation), _)| incarnation + 1);
         let incarnation = if optimistic { 0 } else { incarnation };
         if self.access_log.is_enabled() {
-            running.read_versions = newest().map(|version| ((key, 0), version.id)).collect();
-            self.log_read(id, &mut running);
+            active_statement.read_versions =
+                newest().map(|version| ((key, 0), version.id)).collect();
+            self.log_read(id, &mut active_statement);
         }
         match self.write(id, (key, incarnation), (None, Some(value))) {
-            Ok(()) => StatementStatus::Done(StatementOutput::Changed(1)),
+            Ok(()) => StatementStatus::Done(StatementOutput::RowsAffected(1)),
             Err(failure) => self.fail(id, failure),
         }
     }
 
     /// Logs the versions that a completed statement read.
-    pub(super) fn log_read(&mut self, id: TransactionId, running: &mut ActiveStatement) {
-        if let Some(filter) = read_filter(running.statement)
+    pub(super) fn log_read(&mut self, id: TransactionId, active_statement: &mut ActiveStatement) {
+        if let Some(filter) = read_filter(active_statement.statement)
             && self.access_log.is_enabled()
         {
-            let seen = running.read_versions.drain(..).map(|((key, _), version)| (key, version));
+            let versions =
+                active_statement.read_versions.drain(..).map(|((key, _), version)| (key, version));
             let is_covered = |(key, _): &(Key, VersionId)| filter.covers_key(*key);
-            self.access_log.record(id, AccessKind::Read(filter, seen.filter(is_covered).collect()));
+            self.access_log
+                .record(id, AccessKind::Read(filter, versions.filter(is_covered).collect()));
         }
     }
 
@@ -150,7 +154,7 @@ impl Engine {
         &mut self,
         id: TransactionId,
         (row_id, version_id): (RowId, u64),
-        running: &mut ActiveStatement,
+        active_statement: &mut ActiveStatement,
     ) -> Result<(), TxnError> {
         let optimistic = self.rules(id).write_policy == WritePolicy::Optimistic;
         let row = self.rows.get(&row_id);
@@ -161,20 +165,24 @@ impl Engine {
         let Some(newest) = newest else { return Ok(()) };
         let current = newest.value;
         // `None` only locks the row; `Some(None)` writes a tombstone.
-        let (filter, value) = match running.statement {
+        let (filter, value) = match active_statement.statement {
             Statement::Read(_) | Statement::Insert(..) => return Ok(()),
             Statement::Lock(filter, _) => (filter, None),
             Statement::Delete(filter) => (filter, Some(None)),
-            Statement::Update(filter, change) => (filter, Some(current.map(|it| change.apply(it)))),
+            Statement::Update(filter, assignment) => {
+                (filter, Some(current.map(|it| assignment.apply(it))))
+            }
         };
-        if let Some((_, seen)) = running.read_versions.iter_mut().find(|(row, _)| *row == row_id) {
-            *seen = newest.id;
+        if let Some((_, read_version)) =
+            active_statement.read_versions.iter_mut().find(|(row, _)| *row == row_id)
+        {
+            *read_version = newest.id;
         }
         if newest.id != version_id {
             // The row changed after the statement's snapshot.
-            let blind = current.is_none() && self.bugs.has(Bug::BlindDeletes);
-            if blind {
-                return self.resurrect_row(id, row_id, running);
+            let ignores_delete = current.is_none() && self.bugs.has(Bug::IgnoreConcurrentDeletes);
+            if ignores_delete {
+                return self.resurrect_row(id, row_id, active_statement);
             }
             if self.transactions[id.index()].level != IsolationLevel::ReadCommitted {
                 return Err(TxnError::ConcurrentUpdate(newest.writer));
@@ -189,7 +197,7 @@ impl Engine {
         }
         match value {
             None => {
-                running.result_rows.extend(current.map(|value| (row_id.0, value)));
+                active_statement.result_rows.extend(current.map(|value| (row_id.0, value)));
                 self.lock_row(id, row_id);
                 if optimistic {
                     // Optimistic locks block no one, so validate the row at commit.
@@ -198,7 +206,7 @@ impl Engine {
                 Ok(())
             }
             Some(value) => {
-                running.affected_rows += 1;
+                active_statement.affected_rows += 1;
                 self.write(id, row_id, (current, value))
             }
         }
@@ -206,32 +214,32 @@ impl Engine {
 
     /// Locks a row without writing a version.
     pub(super) fn lock_row(&mut self, id: TransactionId, row_id: RowId) {
-        let now = self.last_version_id;
+        let held_since = self.last_version_id;
         if let Some(position) = self.rows.position(&row_id)
-            && self.rows.row_at(position).locked_by.is_none_or(|(by, _)| by != id)
+            && self.rows.row_at(position).locked_by.is_none_or(|(holder, _)| holder != id)
         {
-            self.rows.update_at(position, |row| row.locked_by = Some((id, now)));
+            self.rows.update_at(position, |row| row.locked_by = Some((id, held_since)));
             let txn = &mut self.transactions[id.index()];
             txn.has_row_locks = true;
-            txn.touched.push(row_id);
+            txn.touched_rows.push(row_id);
         }
     }
 
-    /// `Bug::BlindDeletes`: updates a concurrently deleted row from its snapshot version.
+    /// `Bug::IgnoreConcurrentDeletes`: updates a concurrently deleted row from its snapshot version.
     pub(super) fn resurrect_row(
         &mut self,
         id: TransactionId,
         row_id: RowId,
-        running: &mut ActiveStatement,
+        active_statement: &mut ActiveStatement,
     ) -> Result<(), TxnError> {
-        let seen = self.rows.get(&row_id).and_then(|row| self.visible_version(id, row));
-        if let Some(seen) = seen.filter(|seen| seen.value.is_some()) {
-            running.record_read(row_id, Some(seen.id));
+        let visible = self.rows.get(&row_id).and_then(|row| self.visible_version(id, row));
+        if let Some(visible) = visible.filter(|visible| visible.value.is_some()) {
+            active_statement.record_read(row_id, Some(visible.id));
         }
-        match (running.statement, seen.and_then(|version| version.value)) {
-            (Statement::Update(_, change), Some(value)) => {
-                running.affected_rows += 1;
-                self.write(id, row_id, (None, Some(change.apply(value))))
+        match (active_statement.statement, visible.and_then(|version| version.value)) {
+            (Statement::Update(_, assignment), Some(value)) => {
+                active_statement.affected_rows += 1;
+                self.write(id, row_id, (None, Some(assignment.apply(value))))
             }
             _ => Ok(()),
         }
@@ -247,17 +255,17 @@ impl Engine {
         self.has_reinserted_keys |= row_id.1 > 0;
         let version = Version { value: new, writer: id, id: self.last_version_id };
         let position = self.rows.find_or_insert(row_id);
-        let count = self.rows.update_at(position, |row| {
+        let version_count = self.rows.update_at(position, |row| {
             row.versions.push(version);
             row.versions.len()
         });
-        if count > 1 || new.is_none() {
+        if version_count > 1 || new.is_none() {
             self.gc_candidates.push(row_id);
         }
         let txn = &mut self.transactions[id.index()];
-        txn.wrote = true;
-        if txn.touched.last() != Some(&row_id) {
-            txn.touched.push(row_id);
+        txn.has_writes = true;
+        if txn.touched_rows.last() != Some(&row_id) {
+            txn.touched_rows.push(row_id);
         }
         self.access_log.record(id, AccessKind::Write(row_id.0, version.id, new));
         if let Some(journal) = &mut self.journal {

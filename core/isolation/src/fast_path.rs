@@ -24,9 +24,9 @@ impl Engine {
         id: TransactionId,
         statement: Statement,
     ) -> Option<StatementStatus> {
-        let (key, change) = match statement {
+        let (key, assignment) = match statement {
             Statement::Read(Filter::Key(key)) => (key, None),
-            Statement::Update(Filter::Key(key), change) => (key, Some(change)),
+            Statement::Update(Filter::Key(key), assignment) => (key, Some(assignment)),
             _ => return None,
         };
         if self.has_reinserted_keys || self.access_log.is_enabled() || self.bugs != Bugs::default()
@@ -34,7 +34,8 @@ impl Engine {
             return None;
         }
         let txn = self.transactions.get_mut(id.index())?;
-        let is_ready = txn.state == TxnState::Active && txn.running.is_none() && !txn.has_failed;
+        let is_ready =
+            txn.state == TxnState::Active && txn.active_statement.is_none() && !txn.has_failed;
         if !is_ready || txn.read_only.is_some() {
             return None;
         }
@@ -48,28 +49,30 @@ impl Engine {
         let tracked = txn.level == IsolationLevel::Serializable;
         // An update's write lock subsumes its read, unless a savepoint rollback could release the
         // lock.
-        let tracks_read = tracked && (change.is_none() || !txn.savepoints.is_empty());
+        let tracks_read = tracked && (assignment.is_none() || !txn.savepoints.is_empty());
         let position = self.rows.position_of_key(key)?;
         let newest = self.rows.latest(position);
         let value = newest.value().filter(|_| self.is_latest_visible(id, newest))?;
-        if change.is_some() && newest.is_locked {
+        if assignment.is_some() && newest.is_locked {
             return None;
         }
         // The latest version is visible, so there are no invisible writers.
         if tracks_read && !self.ssi.on_read(id, Filter::Key(key), &[], &self.transactions) {
             return Some(self.fail(id, TxnError::SerializationFailure));
         }
-        let Some(change) = change else {
+        let Some(assignment) = assignment else {
             return Some(StatementStatus::Done(StatementOutput::Rows(SmallVec::from_buf([(
                 key, value,
             )]))));
         };
-        let new = change.apply(value);
-        self.update_row(id, (key, 0), position, new);
-        if tracked && !self.ssi.on_write(id, key, (Some(value), Some(new)), &self.transactions) {
+        let new_value = assignment.apply(value);
+        self.update_row(id, (key, 0), position, new_value);
+        if tracked
+            && !self.ssi.on_write(id, key, (Some(value), Some(new_value)), &self.transactions)
+        {
             return Some(self.fail(id, TxnError::SerializationFailure));
         }
-        Some(StatementStatus::Done(StatementOutput::Changed(1)))
+        Some(StatementStatus::Done(StatementOutput::RowsAffected(1)))
     }
 
     #[inline]
@@ -84,10 +87,16 @@ impl Engine {
             }
     }
 
-    fn update_row(&mut self, id: TransactionId, row_id: RowId, position: RowPosition, new: Value) {
+    fn update_row(
+        &mut self,
+        id: TransactionId,
+        row_id: RowId,
+        position: RowPosition,
+        new_value: Value,
+    ) {
         self.last_version_id += 1;
-        let version = Version { value: Some(new), writer: id, id: self.last_version_id };
-        let count = self.rows.update_at(position, |row| {
+        let version = Version { value: Some(new_value), writer: id, id: self.last_version_id };
+        let version_count = self.rows.update_at(position, |row| {
             // A frozen version is visible to every snapshot, so all older ones are dead.
             let frozen = row.versions.iter().rposition(|it| self.transactions.is_frozen(it.writer));
             if let Some(frozen) = frozen.filter(|frozen| *frozen > 0) {
@@ -97,16 +106,16 @@ impl Engine {
             row.versions.len()
         });
         // Two versions fit inline, and the next update prunes the older one.
-        if count > 2 {
+        if version_count > 2 {
             self.gc_candidates.push(row_id);
         }
         let txn = &mut self.transactions[id.index()];
-        txn.wrote = true;
-        if txn.touched.last() != Some(&row_id) {
-            if txn.touched.is_empty() {
-                txn.touched.reserve(WRITE_SET_CAPACITY);
+        txn.has_writes = true;
+        if txn.touched_rows.last() != Some(&row_id) {
+            if txn.touched_rows.is_empty() {
+                txn.touched_rows.reserve(WRITE_SET_CAPACITY);
             }
-            txn.touched.push(row_id);
+            txn.touched_rows.push(row_id);
         }
     }
 }

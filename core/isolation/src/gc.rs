@@ -18,19 +18,19 @@ impl Engine {
     }
 
     fn oldest_snapshot(&self) -> Option<(u64, TransactionId)> {
-        let active = self.transactions.entries().filter(|(_, it)| it.state == TxnState::Active);
-        active.filter_map(|(id, it)| Some((it.snapshot?, id))).min()
+        let active = self.transactions.entries().filter(|(_, txn)| txn.state == TxnState::Active);
+        active.filter_map(|(id, txn)| Some((txn.snapshot?, id))).min()
     }
 
     /// The active transaction whose snapshot holds back the GC watermark, and the transactions that
     /// committed after that snapshot.
     #[must_use]
-    pub fn watermark(&self) -> Option<(TransactionId, Vec<TransactionId>)> {
+    pub fn watermark_holder(&self) -> Option<(TransactionId, Vec<TransactionId>)> {
         let (snapshot, holder) = self.oldest_snapshot()?;
-        let above = self.transactions.entries().filter(
-            |(_, it)| matches!(it.state, TxnState::Committed(commit_ts) if commit_ts > snapshot),
+        let committed_later = self.transactions.entries().filter(
+            |(_, txn)| matches!(txn.state, TxnState::Committed(commit_ts) if commit_ts > snapshot),
         );
-        Some((holder, above.map(|(id, _)| id).collect()))
+        Some((holder, committed_later.map(|(id, _)| id).collect()))
     }
 
     /// Prunes the transaction table and dependent state. Returns the oldest active snapshot.
@@ -39,10 +39,10 @@ impl Engine {
             self.oldest_snapshot().map_or(self.last_commit_ts, |(snapshot, _)| snapshot);
         self.gc_watermark = self.gc_watermark.max(watermark);
         self.transactions.prune(watermark);
-        let first = self.first_retained();
-        self.ssi.prune(first);
+        let first_retained = self.first_retained();
+        self.ssi.prune(first_retained);
         if let Some(journal) = &mut self.journal {
-            journal.prune(first);
+            journal.prune(first_retained);
         }
         watermark
     }
@@ -57,7 +57,7 @@ impl Engine {
 
     #[must_use]
     pub fn first_retained(&self) -> TransactionId {
-        TransactionId(self.transactions.first() as u32)
+        TransactionId(self.transactions.first_retained() as u32)
     }
 
     #[cfg(test)]

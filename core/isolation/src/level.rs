@@ -25,13 +25,13 @@ pub enum IsolationLevel {
     /// Serializable snapshot isolation (SSI).
     Serializable = 2,
     /// Only writes are locked.
-    LockedReadUncommitted = 3,
+    LockingReadUncommitted = 3,
     /// Short read locks.
-    LockedReadCommitted = 4,
+    LockingReadCommitted = 4,
     /// Read locks held until commit.
-    LockedRepeatableRead = 5,
+    LockingRepeatableRead = 5,
     /// Strict two-phase locking with gap locks.
-    LockedSerializable = 6,
+    LockingSerializable = 6,
     MySqlReadUncommitted = 7,
     /// MySQL: a snapshot for each read.
     MySqlReadCommitted = 8,
@@ -166,16 +166,16 @@ impl IsolationLevel {
             uses_update_locks: true,
             ..base(read_policy, write_policy)
         };
-        let rows = WritePolicy::Locking(LockScope::Rows);
+        let row_locking = WritePolicy::Locking(LockScope::Rows);
         match self {
             Self::ReadCommitted => base(ReadPolicy::StatementSnapshot, WritePolicy::Mvcc),
             Self::RepeatableRead | Self::Serializable => {
                 base(ReadPolicy::TransactionSnapshot, WritePolicy::Mvcc)
             }
-            Self::LockedReadUncommitted => base(ReadPolicy::Uncommitted, rows),
-            Self::LockedReadCommitted => base(ReadPolicy::Locking(LockScope::Short), rows),
-            Self::LockedRepeatableRead => base(ReadPolicy::Locking(LockScope::Rows), rows),
-            Self::LockedSerializable => base(
+            Self::LockingReadUncommitted => base(ReadPolicy::Uncommitted, row_locking),
+            Self::LockingReadCommitted => base(ReadPolicy::Locking(LockScope::Short), row_locking),
+            Self::LockingRepeatableRead => base(ReadPolicy::Locking(LockScope::Rows), row_locking),
+            Self::LockingSerializable => base(
                 ReadPolicy::Locking(LockScope::Ranges),
                 WritePolicy::Locking(LockScope::Ranges),
             ),
@@ -185,20 +185,26 @@ impl IsolationLevel {
             Self::MySqlSerializable => {
                 mysql(ReadPolicy::Locking(LockScope::Ranges), LockScope::Ranges)
             }
-            Self::SqlServerReadUncommitted => sql_server(ReadPolicy::Uncommitted, rows),
-            Self::SqlServerReadCommitted => sql_server(ReadPolicy::Locking(LockScope::Short), rows),
-            Self::SqlServerReadCommittedSnapshot => sql_server(ReadPolicy::StatementSnapshot, rows),
-            Self::SqlServerRepeatableRead => sql_server(ReadPolicy::Locking(LockScope::Rows), rows),
+            Self::SqlServerReadUncommitted => sql_server(ReadPolicy::Uncommitted, row_locking),
+            Self::SqlServerReadCommitted => {
+                sql_server(ReadPolicy::Locking(LockScope::Short), row_locking)
+            }
+            Self::SqlServerReadCommittedSnapshot => {
+                sql_server(ReadPolicy::StatementSnapshot, row_locking)
+            }
+            Self::SqlServerRepeatableRead => {
+                sql_server(ReadPolicy::Locking(LockScope::Rows), row_locking)
+            }
             Self::SqlServerSnapshot => {
                 sql_server(ReadPolicy::TransactionSnapshot, WritePolicy::FirstUpdaterWins)
             }
             Self::OracleReadCommitted | Self::TiDbReadCommitted => {
-                base(ReadPolicy::StatementSnapshot, rows)
+                base(ReadPolicy::StatementSnapshot, row_locking)
             }
             Self::OracleSerializable => {
                 base(ReadPolicy::TransactionSnapshot, WritePolicy::FirstUpdaterWins)
             }
-            Self::TiDbRepeatableRead => base(ReadPolicy::TransactionSnapshot, rows),
+            Self::TiDbRepeatableRead => base(ReadPolicy::TransactionSnapshot, row_locking),
             Self::TiDbOptimistic => base(ReadPolicy::TransactionSnapshot, WritePolicy::Optimistic),
             Self::Optimistic => IsolationRules {
                 validates_reads: true,

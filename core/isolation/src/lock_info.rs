@@ -19,7 +19,7 @@ impl Engine {
     /// All locks. At levels without a lock table, an uncommitted version counts as a row lock.
     #[must_use]
     pub fn list_locks(&self) -> Vec<LockInfo> {
-        let mut locks: Vec<LockInfo> = self.locks.all().collect();
+        let mut locks: Vec<LockInfo> = self.locks.requests().collect();
         let uses_implicit_locks = |id: &TransactionId| {
             self.is_active(*id)
                 && matches!(

@@ -19,7 +19,10 @@ pub enum LockMode {
 pub enum LockTarget {
     Row(Key),
     /// An open key interval; blocks inserts.
-    Gap(Key, Key),
+    Gap {
+        low: Key,
+        high: Key,
+    },
     /// Conflicts with gap locks that contain the key.
     InsertIntention(Key),
 }
@@ -38,24 +41,26 @@ struct LockRequest {
 pub(super) struct LockTable(Vec<LockRequest>);
 
 /// True if two locks of different transactions cannot be held at once.
-fn conflicts(one: (LockTarget, LockMode), other: (LockTarget, LockMode)) -> bool {
-    match (one.0, other.0) {
-        (LockTarget::Row(one_key), LockTarget::Row(other_key)) => {
-            let compatible = match one.1.max(other.1) {
+fn conflicts(left: (LockTarget, LockMode), right: (LockTarget, LockMode)) -> bool {
+    match (left.0, right.0) {
+        (LockTarget::Row(left_key), LockTarget::Row(right_key)) => {
+            let compatible = match left.1.max(right.1) {
                 LockMode::Shared => true,
-                LockMode::Update => one.1 != other.1,
+                LockMode::Update => left.1 != right.1,
                 LockMode::Exclusive => false,
             };
-            one_key == other_key && !compatible
+            left_key == right_key && !compatible
         }
-        (LockTarget::Gap(low, high), LockTarget::InsertIntention(key))
-        | (LockTarget::InsertIntention(key), LockTarget::Gap(low, high)) => low < key && key < high,
-        (LockTarget::Row(_) | LockTarget::Gap(..) | LockTarget::InsertIntention(_), _) => false,
+        (LockTarget::Gap { low, high }, LockTarget::InsertIntention(key))
+        | (LockTarget::InsertIntention(key), LockTarget::Gap { low, high }) => {
+            low < key && key < high
+        }
+        (LockTarget::Row(_) | LockTarget::Gap { .. } | LockTarget::InsertIntention(_), _) => false,
     }
 }
 
 impl LockTable {
-    pub(super) fn all(&self) -> impl Iterator<Item = LockInfo> {
+    pub(super) fn requests(&self) -> impl Iterator<Item = LockInfo> {
         self.0.iter().map(|&LockRequest { txn, target, mode, granted, .. }| LockInfo {
             txn,
             target,
@@ -68,26 +73,36 @@ impl LockTable {
     fn blockers(&self, index: usize) -> Vec<TransactionId> {
         let LockRequest { txn, target, mode, strict_fifo, .. } = self.0[index];
         let is_blocked_by_requester = |waiting: &LockRequest| {
-            let mut granted = self.0.iter().filter(|it| it.granted && it.txn == txn);
+            let mut granted = self.0.iter().filter(|request| request.granted && request.txn == txn);
             granted.any(|lock| conflicts((lock.target, lock.mode), (waiting.target, waiting.mode)))
         };
         // The gap has already been scanned, so its lock does not queue behind pending inserts.
-        let is_gap = matches!(target, LockTarget::Gap(..));
-        let has_precedence = |(position, it): &(usize, &LockRequest)| {
-            it.granted
-                || *position < index && !is_gap && (strict_fifo || !is_blocked_by_requester(it))
+        let is_gap = matches!(target, LockTarget::Gap { .. });
+        let has_precedence = |(position, request): &(usize, &LockRequest)| {
+            request.granted
+                || *position < index
+                    && !is_gap
+                    && (strict_fifo || !is_blocked_by_requester(request))
         };
+        let others = self
+            .0
+            .iter()
+            .enumerate()
+            .filter(|(_, request)| request.txn != txn)
+            .filter(has_precedence);
         let others =
-            self.0.iter().enumerate().filter(|(_, it)| it.txn != txn).filter(has_precedence);
-        let others = others.filter(|(_, it)| conflicts((it.target, it.mode), (target, mode)));
-        others.map(|(_, it)| it.txn).collect()
+            others.filter(|(_, request)| conflicts((request.target, request.mode), (target, mode)));
+        others.map(|(_, request)| request.txn).collect()
     }
 
     /// True if a transaction holds such a lock or a stronger one.
     pub(super) fn holds(&self, txn: TransactionId, target: LockTarget, mode: LockMode) -> bool {
-        self.0
-            .iter()
-            .any(|it| it.granted && it.txn == txn && it.target == target && it.mode >= mode)
+        self.0.iter().any(|request| {
+            request.granted
+                && request.txn == txn
+                && request.target == target
+                && request.mode >= mode
+        })
     }
 
     /// Requests a lock. Returns the blocking transactions; empty if granted.
@@ -100,26 +115,29 @@ impl LockTable {
         if self.holds(txn, target, mode) {
             return Vec::new();
         }
-        let is_pending = |it: &LockRequest| {
-            !it.granted && it.txn == txn && it.target == target && it.mode == mode
+        let is_pending = |request: &LockRequest| {
+            !request.granted
+                && request.txn == txn
+                && request.target == target
+                && request.mode == mode
         };
         let index = self.0.iter().position(is_pending).unwrap_or_else(|| {
             self.0.push(LockRequest { txn, target, mode, granted: false, strict_fifo });
             self.0.len() - 1
         });
-        let others = self.blockers(index);
-        self.0[index].granted = others.is_empty();
-        others
+        let blockers = self.blockers(index);
+        self.0[index].granted = blockers.is_empty();
+        blockers
     }
 
     pub(super) fn waits_for(&self, txn: TransactionId) -> Vec<TransactionId> {
-        let all = self.0.iter().enumerate();
-        let own = all.filter(|(_, it)| it.txn == txn && !it.granted);
-        own.flat_map(|(index, _)| self.blockers(index)).collect()
+        let requests = self.0.iter().enumerate();
+        let own_requests = requests.filter(|(_, request)| request.txn == txn && !request.granted);
+        own_requests.flat_map(|(index, _)| self.blockers(index)).collect()
     }
 
     pub(super) fn cancel_waits(&mut self, txn: TransactionId) {
-        self.0.retain(|it| it.txn != txn || it.granted);
+        self.0.retain(|request| request.txn != txn || request.granted);
     }
 
     /// Another transaction whose granted lock prevents writing `target`.
@@ -128,10 +146,12 @@ impl LockTable {
         txn: TransactionId,
         target: LockTarget,
     ) -> Option<TransactionId> {
-        let mut others = self.0.iter().filter(|it| it.granted && it.txn != txn);
+        let mut others = self.0.iter().filter(|request| request.granted && request.txn != txn);
         others
-            .find(|it| conflicts((it.target, it.mode), (target, LockMode::Exclusive)))
-            .map(|it| it.txn)
+            .find(|request| {
+                conflicts((request.target, request.mode), (target, LockMode::Exclusive))
+            })
+            .map(|request| request.txn)
     }
 
     /// Turns an exclusive lock into a shared one.
@@ -149,18 +169,22 @@ impl LockTable {
     }
 
     pub(super) fn release(&mut self, txn: TransactionId, target: LockTarget, mode: LockMode) {
-        self.0.retain(|it| it.txn != txn || it.target != target || it.mode != mode);
+        self.0.retain(|request| {
+            request.txn != txn || request.target != target || request.mode != mode
+        });
     }
 
     pub(super) fn release_all(&mut self, txn: TransactionId) {
-        self.0.retain(|it| it.txn != txn);
+        self.0.retain(|request| request.txn != txn);
     }
 
     /// Number of distinct lock modes held or requested, for choosing a deadlock victim.
     pub(super) fn weight(&self, txn: TransactionId) -> usize {
         let modes = [LockMode::Shared, LockMode::Update, LockMode::Exclusive];
-        let has = |mode: &LockMode| self.0.iter().any(|it| it.txn == txn && it.mode == *mode);
-        modes.iter().filter(|mode| has(mode)).count()
+        let has_mode = |mode: &LockMode| {
+            self.0.iter().any(|request| request.txn == txn && request.mode == *mode)
+        };
+        modes.iter().filter(|mode| has_mode(mode)).count()
     }
 }
 
@@ -172,54 +196,63 @@ mod tests {
 
     #[test]
     fn locks_are_granted_in_fifo_order() {
-        let ([one, two, three], mut locks) = (IDS, LockTable::default());
-        assert!(locks.acquire(one, (LockTarget::Row(1), LockMode::Shared), false).is_empty());
-        assert_eq!(locks.acquire(two, (LockTarget::Row(1), LockMode::Exclusive), false), [one]);
+        let ([t1, t2, t3], mut locks) = (IDS, LockTable::default());
+        assert!(locks.acquire(t1, (LockTarget::Row(1), LockMode::Shared), false).is_empty());
+        assert_eq!(locks.acquire(t2, (LockTarget::Row(1), LockMode::Exclusive), false), [t1]);
         assert_eq!(
-            locks.acquire(three, (LockTarget::Row(1), LockMode::Shared), false),
-            [two],
+            locks.acquire(t3, (LockTarget::Row(1), LockMode::Shared), false),
+            [t2],
             "a later reader must not starve the queued writer"
         );
-        locks.release_all(one);
-        assert!(locks.waits_for(two).is_empty());
-        assert!(locks.acquire(two, (LockTarget::Row(1), LockMode::Exclusive), false).is_empty());
-        assert_eq!(locks.waits_for(three), [two]);
+        locks.release_all(t1);
+        assert!(locks.waits_for(t2).is_empty());
+        assert!(locks.acquire(t2, (LockTarget::Row(1), LockMode::Exclusive), false).is_empty());
+        assert_eq!(locks.waits_for(t3), [t2]);
     }
 
     #[test]
     fn gap_locks_block_only_inserts() {
-        let ([one, two, three], mut locks) = (IDS, LockTable::default());
-        assert!(locks.acquire(one, (LockTarget::Gap(2, 9), LockMode::Shared), false).is_empty());
-        assert!(locks.acquire(two, (LockTarget::Gap(2, 5), LockMode::Exclusive), false).is_empty());
+        let ([t1, t2, t3], mut locks) = (IDS, LockTable::default());
         assert!(
             locks
-                .acquire(two, (LockTarget::InsertIntention(9), LockMode::Exclusive), false)
+                .acquire(t1, (LockTarget::Gap { low: 2, high: 9 }, LockMode::Shared), false)
+                .is_empty()
+        );
+        assert!(
+            locks
+                .acquire(t2, (LockTarget::Gap { low: 2, high: 5 }, LockMode::Exclusive), false)
+                .is_empty()
+        );
+        assert!(
+            locks
+                .acquire(t2, (LockTarget::InsertIntention(9), LockMode::Exclusive), false)
                 .is_empty()
         );
         assert_eq!(
-            locks.acquire(two, (LockTarget::InsertIntention(3), LockMode::Exclusive), false),
-            [one]
+            locks.acquire(t2, (LockTarget::InsertIntention(3), LockMode::Exclusive), false),
+            [t1]
         );
         // A pending insert does not block a new gap lock.
-        assert!(locks.acquire(three, (LockTarget::Gap(2, 4), LockMode::Shared), false).is_empty());
+        assert!(
+            locks
+                .acquire(t3, (LockTarget::Gap { low: 2, high: 4 }, LockMode::Shared), false)
+                .is_empty()
+        );
         assert_eq!(
-            locks.acquire(one, (LockTarget::InsertIntention(6), LockMode::Exclusive), false),
+            locks.acquire(t1, (LockTarget::InsertIntention(6), LockMode::Exclusive), false),
             [] as [TransactionId; 0]
         );
     }
 
     #[test]
     fn update_locks_block_each_other_but_not_readers() {
-        let ([one, two, three], mut locks) = (IDS, LockTable::default());
-        assert!(locks.acquire(one, (LockTarget::Row(1), LockMode::Update), false).is_empty());
-        assert_eq!(locks.acquire(two, (LockTarget::Row(1), LockMode::Update), false), [one]);
-        assert!(locks.acquire(three, (LockTarget::Row(1), LockMode::Shared), false).is_empty());
-        // The upgrade skips `two`, which is waiting for `one`.
-        assert_eq!(locks.acquire(one, (LockTarget::Row(1), LockMode::Exclusive), false), [three]);
-        locks.cancel_waits(one);
-        assert_eq!(
-            locks.acquire(one, (LockTarget::Row(1), LockMode::Exclusive), true),
-            [two, three]
-        );
+        let ([t1, t2, t3], mut locks) = (IDS, LockTable::default());
+        assert!(locks.acquire(t1, (LockTarget::Row(1), LockMode::Update), false).is_empty());
+        assert_eq!(locks.acquire(t2, (LockTarget::Row(1), LockMode::Update), false), [t1]);
+        assert!(locks.acquire(t3, (LockTarget::Row(1), LockMode::Shared), false).is_empty());
+        // The upgrade skips `t2`, which is waiting for `one`.
+        assert_eq!(locks.acquire(t1, (LockTarget::Row(1), LockMode::Exclusive), false), [t3]);
+        locks.cancel_waits(t1);
+        assert_eq!(locks.acquire(t1, (LockTarget::Row(1), LockMode::Exclusive), true), [t2, t3]);
     }
 }

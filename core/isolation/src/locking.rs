@@ -7,8 +7,8 @@ use super::row::Version;
 use super::statement::read_filter;
 use super::transaction::ActiveStatement;
 use super::{
-    DeadlockPolicy, Filter, Key, KeySet, Statement, StatementOutput, StatementStatus, TransactionId,
-    TxnError, Value, WaitPolicy,
+    DeadlockPolicy, Filter, Key, KeySet, Statement, StatementOutput, StatementStatus,
+    TransactionId, TxnError, Value, WaitPolicy,
 };
 use alloc::vec::Vec;
 
@@ -65,19 +65,21 @@ impl Engine {
     pub(super) fn execute_locking(
         &mut self,
         id: TransactionId,
-        mut running: ActiveStatement,
+        mut active_statement: ActiveStatement,
     ) -> StatementStatus {
         // The awaited row no longer exists if its inserter rolled back.
         let current_key = self.transactions[id.index()].current_key;
-        if !matches!(running.statement, Statement::Insert(..))
+        if !matches!(active_statement.statement, Statement::Insert(..))
             && !self.rows.contains_key(&(current_key, 0))
         {
             self.locks.cancel_waits(id);
         }
-        let result = match running.statement {
-            Statement::Insert(key, value) => self.insert_locking(id, (key, value), &mut running),
+        let result = match active_statement.statement {
+            Statement::Insert(key, value) => {
+                self.insert_locking(id, (key, value), &mut active_statement)
+            }
             statement => match read_filter(statement) {
-                Some(filter) => self.scan_locking(id, filter, &mut running),
+                Some(filter) => self.scan_locking(id, filter, &mut active_statement),
                 None => Ok(()),
             },
         };
@@ -88,7 +90,7 @@ impl Engine {
                 return self.fail(id, TxnError::Locked(blockers.first().copied().unwrap_or(id)));
             }
             Err(Interruption::Blocked(blockers)) => {
-                return self.wait_for_locks(id, running, &blockers);
+                return self.wait_for_locks(id, active_statement, &blockers);
             }
             Err(Interruption::AbortStatement(failure))
                 if !self.transactions[id.index()].level.survives_statement_error() =>
@@ -99,18 +101,18 @@ impl Engine {
             Err(Interruption::AbortTransaction(failure)) => return self.fail(id, failure),
             Err(Interruption::AbortStatement(failure)) => {
                 if let TxnError::Locked(other) = failure {
-                    self.explain_conflict(id, other);
+                    self.report_conflict(id, other);
                 }
                 self.locks.cancel_waits(id);
                 return StatementStatus::Failed(failure);
             }
         }
-        self.log_read(id, &mut running);
-        StatementStatus::Done(match running.statement {
+        self.log_read(id, &mut active_statement);
+        StatementStatus::Done(match active_statement.statement {
             Statement::Read(_) | Statement::Lock(..) => {
-                StatementOutput::Rows(running.result_rows.into())
+                StatementOutput::Rows(active_statement.result_rows.into())
             }
-            _ => StatementOutput::Changed(running.affected_rows),
+            _ => StatementOutput::RowsAffected(active_statement.affected_rows),
         })
     }
 
@@ -118,13 +120,13 @@ impl Engine {
         &mut self,
         id: TransactionId,
         filter: Filter,
-        running: &mut ActiveStatement,
+        active_statement: &mut ActiveStatement,
     ) -> Result<(), Interruption> {
-        let plan = LockPlan::new(self.rules(id), running.statement);
-        while let Some(key) = self.next_key(running.cursor, filter) {
+        let plan = LockPlan::new(self.rules(id), active_statement.statement);
+        while let Some(key) = self.next_key(active_statement.cursor, filter) {
             self.transactions[id.index()].current_key = key;
-            self.visit_row(id, key, (filter, plan), running)?;
-            running.cursor = Some(key);
+            self.visit_row(id, key, (filter, plan), active_statement)?;
+            active_statement.cursor = Some(key);
         }
         if plan.scope == LockScope::Ranges
             && self.rules(id).write_policy != WritePolicy::FirstUpdaterWins
@@ -156,8 +158,8 @@ impl Engine {
             Filter::Keys(key_set) => {
                 (Vec::new(), (0..KeySet::CAPACITY).filter(|key| key_set.contains(*key)).collect())
             }
-            Filter::Range(..) => (Vec::new(), Vec::from([filter.bounds().1])),
-            Filter::All | Filter::Value(_) | Filter::Multiple(_) => {
+            Filter::Range { .. } => (Vec::new(), Vec::from([filter.bounds().1])),
+            Filter::All | Filter::Value(_) | Filter::MultipleOf(_) => {
                 let last = self.rows.last().map_or(Key::MIN, |((key, _), _)| *key);
                 (Vec::from([(last, Key::MAX)]), Vec::new())
             }
@@ -165,7 +167,7 @@ impl Engine {
         let missing = keys.into_iter().filter(|key| !self.rows.contains_key(&(*key, 0)));
         gaps.extend(missing.map(|key| self.gap(key)));
         for (low, high) in gaps {
-            self.locks.acquire(id, (LockTarget::Gap(low, high), mode), false);
+            self.locks.acquire(id, (LockTarget::Gap { low, high }, mode), false);
         }
     }
 
@@ -188,9 +190,15 @@ impl Engine {
 
     /// The latest version, ignoring private writes of optimistic transactions.
     fn current_version(&self, key: Key) -> Option<Version> {
-        let is_private =
-            |by| self.is_active(by) && self.rules(by).write_policy == WritePolicy::Optimistic;
-        self.rows.get(&(key, 0))?.versions.iter().rfind(|it| !is_private(it.writer)).copied()
+        let is_private = |writer| {
+            self.is_active(writer) && self.rules(writer).write_policy == WritePolicy::Optimistic
+        };
+        self.rows
+            .get(&(key, 0))?
+            .versions
+            .iter()
+            .rfind(|version| !is_private(version.writer))
+            .copied()
     }
 
     fn visit_row(
@@ -198,7 +206,7 @@ impl Engine {
         id: TransactionId,
         key: Key,
         (filter, plan): (Filter, LockPlan),
-        running: &mut ActiveStatement,
+        active_statement: &mut ActiveStatement,
     ) -> Result<(), Interruption> {
         let (row_id, target) = ((key, 0), LockTarget::Row(key));
         let matches = |value: Option<Value>| value.is_some_and(|value| filter.matches(key, value));
@@ -209,10 +217,10 @@ impl Engine {
             return Ok(());
         }
         let already_held = self.locks.holds(id, target, plan.scan_mode);
-        if let Err(stop) = self.acquire_lock(id, target, plan.scan_mode) {
-            let Interruption::Blocked(blockers) = stop else { return Err(stop) };
+        if let Err(interruption) = self.acquire_lock(id, target, plan.scan_mode) {
+            let Interruption::Blocked(blockers) = interruption else { return Err(interruption) };
             let committed = self.rows.get(&row_id).and_then(|row| self.latest_committed(row));
-            let skip_row = match running.statement {
+            let skip_row = match active_statement.statement {
                 // InnoDB's semi-consistent read: without gap locks, skip a locked row whose
                 // committed version does not match.
                 Statement::Update(..) => {
@@ -231,12 +239,16 @@ impl Engine {
                 return Err(Interruption::Blocked(blockers));
             }
             self.locks.cancel_waits(id);
-            running.record_read(row_id, committed.map(|version| version.id));
+            active_statement.record_read(row_id, committed.map(|version| version.id));
             return Ok(());
         }
         if plan.scope == LockScope::Ranges && !filter.is_point_lookup() {
             let (before, _) = self.gap(key);
-            self.locks.acquire(id, (LockTarget::Gap(before, key), plan.scan_mode), false);
+            self.locks.acquire(
+                id,
+                (LockTarget::Gap { low: before, high: key }, plan.scan_mode),
+                false,
+            );
         }
         let Some(newest) = self.current_version(key) else {
             if !already_held {
@@ -250,26 +262,26 @@ impl Engine {
         {
             return Err(Interruption::AbortTransaction(TxnError::ConcurrentUpdate(newest.writer)));
         }
-        running.record_read(row_id, Some(newest.id));
+        active_statement.record_read(row_id, Some(newest.id));
         let (is_match, value) = (matches(newest.value), newest.value);
         if let (true, Some(value)) = (is_match, value) {
             if let Some(mode) = plan.write_mode {
                 self.acquire_lock(id, target, mode)?;
             }
-            let new = match running.statement {
-                Statement::Update(_, change) => Some(change.apply(value)),
+            let new_value = match active_statement.statement {
+                Statement::Update(_, assignment) => Some(assignment.apply(value)),
                 Statement::Delete(_) => None,
                 _ => {
-                    running.result_rows.push((key, value));
+                    active_statement.result_rows.push((key, value));
                     if plan.scope == LockScope::Short && !already_held {
                         self.locks.release(id, target, plan.scan_mode);
                     }
                     return Ok(());
                 }
             };
-            running.affected_rows += 1;
+            active_statement.affected_rows += 1;
             return self
-                .write(id, row_id, (Some(value), new))
+                .write(id, row_id, (Some(value), new_value))
                 .map_err(Interruption::AbortTransaction);
         }
         if plan.scope < LockScope::Ranges && !already_held {
@@ -283,22 +295,22 @@ impl Engine {
         &mut self,
         id: TransactionId,
         (key, value): (Key, Value),
-        running: &mut ActiveStatement,
+        active_statement: &mut ActiveStatement,
     ) -> Result<(), Interruption> {
-        let (target, new) = (LockTarget::Row(key), LockTarget::InsertIntention(key));
+        let (target, insert_intention) = (LockTarget::Row(key), LockTarget::InsertIntention(key));
         let already_held = self.locks.holds(id, target, LockMode::Exclusive);
-        self.acquire_lock(id, new, LockMode::Exclusive)?;
-        self.locks.release(id, new, LockMode::Exclusive);
+        self.acquire_lock(id, insert_intention, LockMode::Exclusive)?;
+        self.locks.release(id, insert_intention, LockMode::Exclusive);
         self.acquire_lock(id, target, LockMode::Exclusive)?;
         let newest = self.current_version(key);
-        running.record_read((key, 0), newest.map(|version| version.id));
+        active_statement.record_read((key, 0), newest.map(|version| version.id));
         if let Some(newest) = newest.filter(|newest| newest.writer != id)
             && self.rules(id).write_policy == WritePolicy::FirstUpdaterWins
             && self
                 .rows
                 .get(&(key, 0))
                 .and_then(|row| self.visible_version(id, row))
-                .map(|it| it.id)
+                .map(|version| version.id)
                 != Some(newest.id)
         {
             return Err(Interruption::AbortTransaction(TxnError::ConcurrentUpdate(newest.writer)));
@@ -314,9 +326,9 @@ impl Engine {
                 (false, true) => self.locks.downgrade(id, target),
                 (false, false) => self.locks.release(id, target, LockMode::Exclusive),
             }
-            return Err(Interruption::AbortStatement(TxnError::Exists));
+            return Err(Interruption::AbortStatement(TxnError::DuplicateKey));
         }
-        running.affected_rows = 1;
+        active_statement.affected_rows = 1;
         self.write(id, (key, 0), (None, Some(value))).map_err(Interruption::AbortTransaction)
     }
 
@@ -324,34 +336,34 @@ impl Engine {
     fn wait_for_locks(
         &mut self,
         id: TransactionId,
-        mut running: ActiveStatement,
+        mut active_statement: ActiveStatement,
         blockers: &[TransactionId],
     ) -> StatementStatus {
         if let Some(other) = self.forbidden_wait(id, blockers) {
-            return self.abort_younger(id, running, other);
+            return self.abort_younger(id, active_statement, other);
         }
         let cycle =
             if self.deadlock_policy == DeadlockPolicy::Detect { self.find_cycle(id) } else { None };
-        let Some(last) = cycle else {
+        let Some(waiter) = cycle else {
             let other = blockers.first().copied().unwrap_or(id);
-            running.waits_for = Some(other);
-            self.enqueue_waiter(id, running);
+            active_statement.waits_for = Some(other);
+            self.enqueue_waiter(id, active_statement);
             return StatementStatus::Blocked(other);
         };
         // InnoDB aborts the transaction that is cheaper to roll back.
         let weight = |txn: TransactionId| {
-            let writes = |it: &&Version| it.writer == txn;
+            let is_written_by_txn = |version: &&Version| version.writer == txn;
             let versions = self.rows.iter().flat_map(|(_, row)| &row.versions);
-            versions.filter(writes).count() + self.locks.weight(txn)
+            versions.filter(is_written_by_txn).count() + self.locks.weight(txn)
         };
-        if !self.rules(id).innodb_locking || weight(last) >= weight(id) {
-            self.explain_deadlock(id, blockers);
+        if !self.rules(id).innodb_locking || weight(waiter) >= weight(id) {
+            self.report_deadlock(id, blockers);
             return self.fail(id, TxnError::Deadlock);
         }
-        self.explain_deadlock(last, &[id]);
-        self.roll_back(last);
-        self.aborted_waiters.push((last, TxnError::Deadlock));
-        self.run_statement(id, running)
+        self.report_deadlock(waiter, &[id]);
+        self.roll_back(waiter);
+        self.aborted_waiters.push((waiter, TxnError::Deadlock));
+        self.run_statement(id, active_statement)
     }
 
     /// Searches the wait-for graph for a cycle through `id` and returns the member that waits for

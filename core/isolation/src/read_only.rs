@@ -39,7 +39,7 @@ impl Engine {
             ReadOnlyMode::AsOf(Timestamp(ts))
                 if ts < self.gc_watermark || ts > self.last_commit_ts =>
             {
-                return Err(TxnError::NoSnapshot);
+                return Err(TxnError::SnapshotUnavailable);
             }
             ReadOnlyMode::AsOf(Timestamp(ts))
                 if level == IsolationLevel::CockroachReadCommitted =>
@@ -77,7 +77,7 @@ impl Engine {
         }
         let defers = self.transactions[id.index()].read_only == Some(SnapshotSafety::Deferred);
         let mut snapshot = self.transactions[id.index()].snapshot?;
-        if self.is_unsafe(snapshot) {
+        if self.is_snapshot_unsafe(snapshot) {
             if !defers {
                 return None;
             }
@@ -85,11 +85,13 @@ impl Engine {
             self.transactions[id.index()].snapshot = Some(snapshot);
         }
         // A writer that sees all of this snapshot cannot have missed a commit in it.
-        let open = self.transactions.entries().find(|(_, it)| {
-            let may_write = it.level == IsolationLevel::Serializable && it.read_only.is_none();
-            may_write && it.state == TxnState::Active && it.snapshot.is_some_and(|ts| ts < snapshot)
+        let active_writer = self.transactions.entries().find(|(_, txn)| {
+            let may_write = txn.level == IsolationLevel::Serializable && txn.read_only.is_none();
+            may_write
+                && txn.state == TxnState::Active
+                && txn.snapshot.is_some_and(|ts| ts < snapshot)
         });
-        let Some((writer, _)) = open else {
+        let Some((writer, _)) = active_writer else {
             self.transactions[id.index()].read_only = Some(SnapshotSafety::Safe);
             return None;
         };
@@ -103,11 +105,11 @@ impl Engine {
     }
 
     /// Whether a writer committed after `snapshot` with an rw-antidependency on a commit inside it.
-    fn is_unsafe(&self, snapshot: u64) -> bool {
+    fn is_snapshot_unsafe(&self, snapshot: u64) -> bool {
         let is_in_snapshot = |id: &TransactionId| matches!(self.state(*id), TxnState::Committed(ts) if ts <= snapshot);
-        self.transactions.entries().any(|(id, it)| {
-            let is_later = matches!(it.state, TxnState::Committed(ts) if ts > snapshot);
-            is_later && it.wrote && self.ssi.writers(id).iter().any(is_in_snapshot)
+        self.transactions.entries().any(|(id, txn)| {
+            let is_later = matches!(txn.state, TxnState::Committed(ts) if ts > snapshot);
+            is_later && txn.has_writes && self.ssi.writers(id).iter().any(is_in_snapshot)
         })
     }
 }

@@ -23,7 +23,7 @@ struct TrackedRead {
 #[derive(Clone, Debug, Default)]
 pub(super) struct ReadSet {
     reads: Vec<TrackedRead>,
-    pruned: u64,
+    pruned_count: u64,
     /// Sequence number of the newest read in each bucket; allocated on the first read.
     heads: Vec<u64>,
     /// Sequence number of the newest read that is not a single-key lookup.
@@ -38,14 +38,14 @@ fn bucket_of(value: i64) -> usize {
 impl ReadSet {
     /// Total number of reads added, including pruned ones.
     pub(super) fn count(&self) -> u64 {
-        self.pruned + self.reads.len() as u64
+        self.pruned_count + self.reads.len() as u64
     }
 
     #[inline]
     fn bucket_reads(&self, bucket: usize) -> impl Iterator<Item = &TrackedRead> {
         let mut next = self.heads.get(bucket).copied().unwrap_or(0);
         core::iter::from_fn(move || {
-            let read = self.reads.get(next.checked_sub(self.pruned + 1)? as usize)?;
+            let read = self.reads.get(next.checked_sub(self.pruned_count + 1)? as usize)?;
             next = read.previous;
             Some(read)
         })
@@ -60,7 +60,7 @@ impl ReadSet {
         let (bucket, last_predicate_read) = match filter {
             Filter::Key(key) => (bucket_of(key), self.last_predicate_read),
             Filter::Value(value) => (bucket_of(!value), sequence),
-            Filter::All | Filter::Keys(_) | Filter::Range(..) | Filter::Multiple(_) => {
+            Filter::All | Filter::Keys(_) | Filter::Range { .. } | Filter::MultipleOf(_) => {
                 (PREDICATE_BUCKET, sequence)
             }
         };
@@ -72,7 +72,7 @@ impl ReadSet {
     /// Conservative check that no other transaction has read `key`.
     #[inline(always)]
     pub(super) fn is_sole_reader(&self, id: TransactionId, key: Key) -> bool {
-        self.last_predicate_read <= self.pruned
+        self.last_predicate_read <= self.pruned_count
             && self.bucket_reads(bucket_of(key)).all(|read| read.txn == id)
     }
 
@@ -89,7 +89,7 @@ impl ReadSet {
                 visit(read.txn);
             }
         }
-        if self.last_predicate_read <= self.pruned {
+        if self.last_predicate_read <= self.pruned_count {
             return;
         }
         for value in values {
@@ -108,9 +108,9 @@ impl ReadSet {
     }
 
     /// Truncates the log up to the first read of a retained transaction.
-    pub(super) fn prune(&mut self, first: TransactionId) {
-        let count = self.reads.iter().take_while(|read| read.txn < first).count();
+    pub(super) fn prune(&mut self, first_retained: TransactionId) {
+        let count = self.reads.iter().take_while(|read| read.txn < first_retained).count();
         self.reads.drain(..count);
-        self.pruned += count as u64;
+        self.pruned_count += count as u64;
     }
 }

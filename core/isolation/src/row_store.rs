@@ -48,7 +48,10 @@ struct Page {
 
 /// A row's location. Invalidated by any insert or removal.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct RowPosition(usize, usize);
+pub(super) struct RowPosition {
+    page: usize,
+    slot: usize,
+}
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct RowStore {
@@ -60,8 +63,8 @@ pub(super) struct RowStore {
 }
 
 /// Branch-free `<`, avoiding mispredictions in binary search.
-fn is_before(one: &RowId, other: &RowId) -> bool {
-    (one.0 < other.0) | (one.0 == other.0) & (one.1 < other.1)
+fn is_before(left: &RowId, right: &RowId) -> bool {
+    (left.0 < right.0) | (left.0 == right.0) & (left.1 < right.1)
 }
 
 impl RowStore {
@@ -73,7 +76,7 @@ impl RowStore {
     fn find(&self, id: &RowId) -> (usize, usize, bool) {
         let page = self.fences.partition_point(|fence| !is_before(id, fence));
         let ids = self.pages.get(page).map_or(&[][..], |page| &page.ids);
-        let slot = ids.partition_point(|known| is_before(known, id));
+        let slot = ids.partition_point(|stored| is_before(stored, id));
         (page, slot, ids.get(slot) == Some(id))
     }
 
@@ -84,7 +87,7 @@ impl RowStore {
 
     pub(super) fn position(&self, id: &RowId) -> Option<RowPosition> {
         let (page, slot, exists) = self.find(id);
-        exists.then_some(RowPosition(page, slot))
+        exists.then_some(RowPosition { page, slot })
     }
 
     /// Point lookup. Requires that no key has had more than one incarnation.
@@ -93,30 +96,30 @@ impl RowStore {
         let page = self.fences.partition_point(|fence| fence.0 <= key);
         let ids = &self.pages.get(page)?.ids;
         // Two linear counts beat a binary search, because their memory loads are independent.
-        let from =
-            STRIDE * ids.chunks_exact(STRIDE).filter(|part| part[STRIDE - 1].0 < key).count();
-        let slot = from + ids[from..].iter().take(STRIDE).filter(|id| id.0 < key).count();
-        (ids.get(slot)?.0 == key).then_some(RowPosition(page, slot))
+        let start =
+            STRIDE * ids.chunks_exact(STRIDE).filter(|chunk| chunk[STRIDE - 1].0 < key).count();
+        let slot = start + ids[start..].iter().take(STRIDE).filter(|id| id.0 < key).count();
+        (ids.get(slot)?.0 == key).then_some(RowPosition { page, slot })
     }
 
-    pub(super) fn latest(&self, RowPosition(page, slot): RowPosition) -> LatestVersion {
+    pub(super) fn latest(&self, RowPosition { page, slot }: RowPosition) -> LatestVersion {
         self.pages[page].latest[slot]
     }
 
-    pub(super) fn row_at(&self, RowPosition(page, slot): RowPosition) -> &Row {
+    pub(super) fn row_at(&self, RowPosition { page, slot }: RowPosition) -> &Row {
         &self.pages[page].rows[slot]
     }
 
     /// Mutates a row and refreshes its cached summary.
     pub(super) fn update_at<T>(
         &mut self,
-        RowPosition(page, slot): RowPosition,
+        RowPosition { page, slot }: RowPosition,
         update: impl FnOnce(&mut Row) -> T,
     ) -> T {
         let page = &mut self.pages[page];
-        let changed = update(&mut page.rows[slot]);
+        let result = update(&mut page.rows[slot]);
         page.latest[slot] = LatestVersion::from_row(&page.rows[slot]);
-        changed
+        result
     }
 
     pub(super) fn update<T>(
@@ -139,21 +142,24 @@ impl RowStore {
             if self.pages.is_empty() {
                 self.pages.push(Page::default());
             }
-            let full = &mut self.pages[page];
-            if full.ids.len() == PAGE_CAPACITY {
+            let target_page = &mut self.pages[page];
+            if target_page.ids.len() == PAGE_CAPACITY {
                 // Split at the end on append, so that sequential inserts fill pages.
                 let split_at =
                     if slot == PAGE_CAPACITY { PAGE_CAPACITY } else { PAGE_CAPACITY / 2 };
-                let rest = Page {
-                    ids: full.ids.split_off(split_at),
-                    latest: full.latest.split_off(split_at),
-                    rows: full.rows.split_off(split_at),
+                let right_page = Page {
+                    ids: target_page.ids.split_off(split_at),
+                    latest: target_page.latest.split_off(split_at),
+                    rows: target_page.rows.split_off(split_at),
                 };
                 // The new row may be the first of the right half.
-                let first =
-                    if slot == split_at { id } else { rest.ids.first().copied().unwrap_or(id) };
-                self.fences.insert(page, first);
-                self.pages.insert(page + 1, rest);
+                let fence = if slot == split_at {
+                    id
+                } else {
+                    right_page.ids.first().copied().unwrap_or(id)
+                };
+                self.fences.insert(page, fence);
+                self.pages.insert(page + 1, right_page);
                 if slot >= split_at {
                     (page, slot) = (page + 1, slot - split_at);
                 }
@@ -162,7 +168,7 @@ impl RowStore {
             self.pages[page].latest.insert(slot, LatestVersion::from_row(&Row::default()));
             self.pages[page].rows.insert(slot, Row::default());
         }
-        RowPosition(page, slot)
+        RowPosition { page, slot }
     }
 
     pub(super) fn remove(&mut self, id: &RowId) {
@@ -191,14 +197,15 @@ impl RowStore {
         &self,
         (first, last): (Key, Key),
     ) -> impl Iterator<Item = (&[RowId], &[LatestVersion], &[Row])> {
-        let (page, mut from, _) =
+        let (page, mut start, _) =
             if first == Key::MIN { (0, 0, false) } else { self.find(&(first, 0)) };
         let pages = self.pages.iter().skip(page).take_while(move |page| page.ids[0].0 <= last);
         pages.map(move |Page { ids, latest, rows }| {
-            let is_whole = ids.last().is_some_and(|id| id.0 <= last);
-            let until = if is_whole { ids.len() } else { ids.partition_point(|id| id.0 <= last) };
-            let from = core::mem::take(&mut from).min(until);
-            (&ids[from..until], &latest[from..until], &rows[from..until])
+            let is_fully_in_range = ids.last().is_some_and(|id| id.0 <= last);
+            let end =
+                if is_fully_in_range { ids.len() } else { ids.partition_point(|id| id.0 <= last) };
+            let start = core::mem::take(&mut start).min(end);
+            (&ids[start..end], &latest[start..end], &rows[start..end])
         })
     }
 
@@ -234,35 +241,38 @@ mod tests {
 
     #[test]
     fn matches_btree_map() {
-        for (seed, keys) in [(1, 40), (2, 900), (3, 5_000)] {
-            let (mut rows, mut tree) = (RowStore::default(), BTreeMap::new());
+        for (seed, key_count) in [(1, 40), (2, 900), (3, 5_000)] {
+            let (mut rows, mut model) = (RowStore::default(), BTreeMap::new());
             let mut rng = Rng::derive(seed, 7);
             for step in 0..20_000_u64 {
-                let id = (rng.below(keys) as i64, rng.below(2) as u32);
+                let id = (rng.below(key_count) as i64, rng.below(2) as u32);
                 match rng.below(10) {
                     0..4 => {
                         rows.remove(&id);
-                        tree.remove(&id);
+                        model.remove(&id);
                     }
-                    4 => assert_eq!(rows.get(&id).is_some(), tree.contains_key(&id)),
+                    4 => assert_eq!(rows.get(&id).is_some(), model.contains_key(&id)),
                     5 => {
-                        let first = rows.iter_from(&id).take(200).map(|(id, _)| id);
-                        assert!(first.eq(tree.range(id..).take(200).map(|(id, _)| id)));
-                        let last_before = tree.range(..id).next_back().map(|(id, _)| id);
+                        let scanned = rows.iter_from(&id).take(200).map(|(id, _)| id);
+                        assert!(scanned.eq(model.range(id..).take(200).map(|(id, _)| id)));
+                        let last_before = model.range(..id).next_back().map(|(id, _)| id);
                         assert_eq!(rows.last_before(&id).map(|(id, _)| id), last_before);
                     }
                     _ => {
                         let position = rows.find_or_insert(id);
-                        let held = Some((crate::TransactionId(0), step));
-                        rows.update_at(position, |row| row.locked_by = held);
-                        tree.insert(id, step);
+                        let lock = Some((crate::TransactionId(0), step));
+                        rows.update_at(position, |row| row.locked_by = lock);
+                        model.insert(id, step);
                     }
                 }
                 if step % 64 == 0 {
-                    let held = |row: &super::Row| row.locked_by.map(|(_, since)| since);
-                    let all: Vec<_> = rows.iter().map(|(id, row)| (*id, held(row))).collect();
-                    assert!(all.into_iter().eq(tree.iter().map(|(id, slot)| (*id, Some(*slot)))));
-                    assert_eq!(rows.len(), tree.len());
+                    let locked_since = |row: &super::Row| row.locked_by.map(|(_, since)| since);
+                    let actual: Vec<_> =
+                        rows.iter().map(|(id, row)| (*id, locked_since(row))).collect();
+                    assert!(
+                        actual.into_iter().eq(model.iter().map(|(id, since)| (*id, Some(*since))))
+                    );
+                    assert_eq!(rows.len(), model.len());
                     assert!(
                         rows.pages.iter().all(|page| (1..=PAGE_CAPACITY).contains(&page.ids.len()))
                     );

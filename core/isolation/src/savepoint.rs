@@ -34,10 +34,10 @@ pub(super) struct Savepoint {
 impl Engine {
     pub fn savepoint(&mut self, id: TransactionId, op: SavepointOp) -> StatementStatus {
         let Some(transaction) = self.transactions.get_mut(id.index()) else {
-            return StatementStatus::Failed(TxnError::Busy);
+            return StatementStatus::Failed(TxnError::InvalidState);
         };
-        if transaction.ended || transaction.running.is_some() {
-            return StatementStatus::Failed(TxnError::Busy);
+        if transaction.ended || transaction.active_statement.is_some() {
+            return StatementStatus::Failed(TxnError::InvalidState);
         }
         if let Some(failure) = transaction.pending_failure.take() {
             return StatementStatus::Failed(failure);
@@ -83,7 +83,7 @@ impl Engine {
         Savepoint { start_version, .. }: Savepoint,
     ) {
         let mut undone = Vec::new();
-        for row_id in self.transactions[id.index()].touched.clone() {
+        for row_id in self.transactions[id.index()].touched_rows.clone() {
             let is_empty = self.rows.update(&row_id, |row| {
                 row.versions.retain(|version| {
                     let keep = version.writer != id || version.id < start_version;
@@ -92,7 +92,8 @@ impl Engine {
                     }
                     keep
                 });
-                row.locked_by = row.locked_by.filter(|(by, since)| *by != id || *since < start_version);
+                row.locked_by =
+                    row.locked_by.filter(|(holder, since)| *holder != id || *since < start_version);
                 row.versions.is_empty()
             });
             if is_empty == Some(true) {
@@ -102,12 +103,12 @@ impl Engine {
         for (key, version_id) in undone {
             self.access_log.record(id, AccessKind::Undo(key, version_id));
         }
-        for waiting in self.wait_queue.clone() {
-            if let Some(running) = &mut self.transactions[waiting.index()].running
-                && running.waits_for == Some(id)
-                && running.held_since >= start_version
+        for waiter in self.wait_queue.clone() {
+            if let Some(active_statement) = &mut self.transactions[waiter.index()].active_statement
+                && active_statement.waits_for == Some(id)
+                && active_statement.held_since >= start_version
             {
-                running.lock_released = true;
+                active_statement.lock_released = true;
             }
         }
     }

@@ -57,9 +57,9 @@ fn commit_ts(id: TransactionId, txns: &TxnTable) -> Option<u64> {
 
 /// Whether the transaction is known to be read-only and its snapshot predates `ts`.
 fn is_read_only_before(id: TransactionId, ts: u64, txns: &TxnTable) -> bool {
-    let it = &txns[id.index()];
-    let read_only = it.read_only.is_some() || commit_ts(id, txns).is_some() && !it.wrote;
-    read_only && it.snapshot.is_some_and(|snapshot| snapshot < ts)
+    let txn = &txns[id.index()];
+    let read_only = txn.read_only.is_some() || commit_ts(id, txns).is_some() && !txn.has_writes;
+    read_only && txn.snapshot.is_some_and(|snapshot| snapshot < ts)
 }
 
 impl SsiTracker {
@@ -78,15 +78,15 @@ impl SsiTracker {
     }
 
     /// Drops all state of transactions below `first_retained`.
-    pub(super) fn prune(&mut self, first: TransactionId) {
-        self.read_set.prune(first);
-        self.doomed.retain(|id| *id >= first);
+    pub(super) fn prune(&mut self, first_retained: TransactionId) {
+        self.read_set.prune(first_retained);
+        self.doomed.retain(|id| *id >= first_retained);
         self.edges.retain(|id, edges| {
-            if *id >= first {
-                edges.readers.0.retain(|other| *other >= first);
-                edges.writers.0.retain(|other| *other >= first);
+            if *id >= first_retained {
+                edges.readers.0.retain(|other| *other >= first_retained);
+                edges.writers.0.retain(|other| *other >= first_retained);
             }
-            *id >= first
+            *id >= first_retained
         });
     }
 
@@ -128,7 +128,7 @@ impl SsiTracker {
         &mut self,
         id: TransactionId,
         key: Key,
-        values: [Option<Value>; 2],
+        old_and_new: [Option<Value>; 2],
         txns: &TxnTable,
     ) -> bool {
         let is_concurrent = |other: TransactionId| {
@@ -140,7 +140,7 @@ impl SsiTracker {
                 }
         };
         let mut readers = TxnSet::default();
-        self.read_set.for_each_reader(key, values, |other| {
+        self.read_set.for_each_reader(key, old_and_new, |other| {
             if is_concurrent(other) {
                 readers.insert(other);
             }
@@ -166,25 +166,24 @@ impl SsiTracker {
         let (reader_commit, writer_commit) = (commit_ts(reader, txns), commit_ts(writer, txns));
         // The writer is the pivot if it has an edge to a transaction that committed first.
         let committed_first = |ts: u64| {
-            reader_commit.is_none_or(|reader| ts <= reader)
-                && writer_commit.is_none_or(|writer| ts <= writer)
+            reader_commit.is_none_or(|reader_ts| ts <= reader_ts)
+                && writer_commit.is_none_or(|writer_ts| ts <= writer_ts)
                 && !is_read_only_before(reader, ts, txns)
         };
         let two_cycles_only = self.two_cycles_only;
         let out_edges = self.writers(writer).iter().copied();
         let out_edges = out_edges.filter(|it| !two_cycles_only || *it == reader);
-        let mut danger = out_edges.filter_map(|it| commit_ts(it, txns)).any(committed_first);
+        let mut is_dangerous = out_edges.filter_map(|it| commit_ts(it, txns)).any(committed_first);
         // The reader is the pivot if it has an incoming edge and the writer committed first.
         if let Some(ts) = writer_commit {
-            danger |= self.readers(reader).iter().copied().any(|first| {
-                let aborted =
-                    txns[first.index()].state == TxnState::Aborted || self.is_doomed(first);
-                let commits_later = commit_ts(first, txns).is_none_or(|t1_commit| t1_commit >= ts);
-                let counts = !two_cycles_only || first == writer;
-                counts && !aborted && commits_later && !is_read_only_before(first, ts, txns)
+            is_dangerous |= self.readers(reader).iter().copied().any(|t1| {
+                let aborted = txns[t1.index()].state == TxnState::Aborted || self.is_doomed(t1);
+                let commits_later = commit_ts(t1, txns).is_none_or(|t1_commit| t1_commit >= ts);
+                let is_detectable = !two_cycles_only || t1 == writer;
+                is_detectable && !aborted && commits_later && !is_read_only_before(t1, ts, txns)
             });
         }
-        if !danger {
+        if !is_dangerous {
             return true;
         }
         // The actor aborts, unless it is T1 and the pivot is still active: then the pivot is
@@ -207,12 +206,12 @@ impl SsiTracker {
             if txns[pivot.index()].state != TxnState::Active || self.is_doomed(pivot) {
                 continue;
             }
-            let dangerous = self.readers(pivot).iter().copied().any(|first| {
-                first == id
+            let dangerous = self.readers(pivot).iter().copied().any(|t1| {
+                t1 == id
                     || !self.two_cycles_only
-                        && txns[first.index()].state == TxnState::Active
-                        && txns[first.index()].read_only.is_none()
-                        && !self.is_doomed(first)
+                        && txns[t1.index()].state == TxnState::Active
+                        && txns[t1.index()].read_only.is_none()
+                        && !self.is_doomed(t1)
             });
             if dangerous {
                 self.doomed.push(pivot);

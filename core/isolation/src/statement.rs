@@ -38,10 +38,13 @@ pub enum Filter {
     Key(Key),
     Keys(KeySet),
     /// `count` consecutive keys, starting at `first`.
-    Range(Key, u32),
+    Range {
+        first: Key,
+        count: u32,
+    },
     Value(Value),
     /// Rows whose value is divisible by this number.
-    Multiple(Value),
+    MultipleOf(Value),
 }
 
 impl Filter {
@@ -49,10 +52,10 @@ impl Filter {
     #[must_use]
     pub fn covers_key(self, key: Key) -> bool {
         match self {
-            Self::All | Self::Value(_) | Self::Multiple(_) => true,
+            Self::All | Self::Value(_) | Self::MultipleOf(_) => true,
             Self::Key(wanted) => key == wanted,
             Self::Keys(keys) => keys.contains(key),
-            Self::Range(first, count) => first <= key && key.abs_diff(first) < u64::from(count),
+            Self::Range { first, count } => first <= key && key.abs_diff(first) < u64::from(count),
         }
     }
 
@@ -61,8 +64,8 @@ impl Filter {
         match self {
             Self::Key(key) => (key, key),
             Self::Keys(_) => (0, KeySet::CAPACITY - 1),
-            Self::Range(first, count) => (first, first.saturating_add(i64::from(count) - 1)),
-            Self::All | Self::Value(_) | Self::Multiple(_) => (Key::MIN, Key::MAX),
+            Self::Range { first, count } => (first, first.saturating_add(i64::from(count) - 1)),
+            Self::All | Self::Value(_) | Self::MultipleOf(_) => (Key::MIN, Key::MAX),
         }
     }
 
@@ -75,9 +78,9 @@ impl Filter {
     pub fn matches(self, key: Key, value: Value) -> bool {
         match self {
             Self::All => true,
-            Self::Key(_) | Self::Keys(_) | Self::Range(..) => self.covers_key(key),
+            Self::Key(_) | Self::Keys(_) | Self::Range { .. } => self.covers_key(key),
             Self::Value(wanted) => value == wanted,
-            Self::Multiple(divisor) => value.checked_rem(divisor) == Some(0),
+            Self::MultipleOf(divisor) => value.checked_rem(divisor) == Some(0),
         }
     }
 }
@@ -91,7 +94,7 @@ pub enum Assignment {
     By(Value),
 }
 
-tagged!(Assignment { 0 To(a), 1 By(a) });
+tagged!(Assignment { 0 To(payload), 1 By(payload) });
 
 impl Assignment {
     pub(super) fn apply(self, value: Value) -> Value {
@@ -136,11 +139,13 @@ pub(super) fn read_filter(statement: Statement) -> Option<Filter> {
 pub enum StatementOutput {
     /// Rows in key order.
     Rows(SmallVec<[(Key, Value); 1]>),
-    Changed(u32),
+    RowsAffected(u32),
     /// A savepoint operation succeeded.
     Savepoint,
     /// `committed` is false if COMMIT rolled back because a statement had failed.
-    Ended(bool),
+    Ended {
+        committed: bool,
+    },
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -157,15 +162,15 @@ pub enum TxnError {
     /// Write or lock in a read-only transaction.
     ReadOnly,
     /// The requested timestamp is below the GC watermark or in the future.
-    NoSnapshot,
-    Exists,
+    SnapshotUnavailable,
+    DuplicateKey,
     /// Lock conflict under a no-wait policy.
     Locked(TransactionId),
     NoSavepoint,
     /// An earlier statement failed and aborted the transaction.
     Aborted,
     /// The transaction is unknown, has ended, or has a statement in progress.
-    Busy,
+    InvalidState,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]

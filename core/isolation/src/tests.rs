@@ -34,26 +34,30 @@ struct Schedule {
     outcomes: Vec<String>,
 }
 
-fn format_status(step: &StatementStatus) -> String {
-    match step {
+fn format_status(status: &StatementStatus) -> String {
+    match status {
         StatementStatus::Done(StatementOutput::Rows(rows)) => {
             let rows: Vec<String> =
                 rows.iter().map(|(key, value)| alloc::format!("{key}={value}")).collect();
             if rows.is_empty() { String::from("none") } else { rows.join(",") }
         }
         StatementStatus::Done(
-            StatementOutput::Changed(_) | StatementOutput::Savepoint | StatementOutput::Ended(true),
+            StatementOutput::RowsAffected(_)
+            | StatementOutput::Savepoint
+            | StatementOutput::Ended { committed: true },
         ) => String::from("ok"),
-        StatementStatus::Done(StatementOutput::Ended(false)) => String::from("rolled-back"),
+        StatementStatus::Done(StatementOutput::Ended { committed: false }) => {
+            String::from("rolled-back")
+        }
         StatementStatus::Blocked(_) => String::from("blocked"),
         StatementStatus::Failed(TxnError::ConcurrentUpdate(_)) => String::from("conflict"),
         StatementStatus::Failed(TxnError::SerializationFailure) => String::from("unserializable"),
         StatementStatus::Failed(TxnError::Locked(_)) => String::from("locked"),
         StatementStatus::Failed(TxnError::Wounded(_)) => String::from("wounded"),
         StatementStatus::Failed(TxnError::Died(_)) => String::from("died"),
-        StatementStatus::Failed(TxnError::Exists) => String::from("duplicate-key"),
-        StatementStatus::Failed(TxnError::Busy) => String::from("invalid-state"),
-        StatementStatus::Failed(TxnError::NoSnapshot) => String::from("no-snapshot"),
+        StatementStatus::Failed(TxnError::DuplicateKey) => String::from("duplicate-key"),
+        StatementStatus::Failed(TxnError::InvalidState) => String::from("invalid-state"),
+        StatementStatus::Failed(TxnError::SnapshotUnavailable) => String::from("no-snapshot"),
         StatementStatus::Failed(TxnError::NoSavepoint) => String::from("no-savepoint"),
         StatementStatus::Failed(TxnError::ReadOnly) => String::from("read-only"),
         StatementStatus::Failed(other) => alloc::format!("{other:?}").to_lowercase(),
@@ -65,17 +69,21 @@ impl Schedule {
         Self::run_with_policy(level, DeadlockPolicy::Detect, steps)
     }
 
-    fn run_with_policy(level: IsolationLevel, deadlocks: DeadlockPolicy, steps: &str) -> Self {
-        Self::run_with_levels([level; 3], deadlocks, steps)
+    fn run_with_policy(
+        level: IsolationLevel,
+        deadlock_policy: DeadlockPolicy,
+        steps: &str,
+    ) -> Self {
+        Self::run_with_levels([level; 3], deadlock_policy, steps)
     }
 
     fn run_with_levels(
         levels: [IsolationLevel; 3],
-        deadlocks: DeadlockPolicy,
+        deadlock_policy: DeadlockPolicy,
         steps: &str,
     ) -> Self {
         let mut schedule = Self { engine: Engine::new([(1, 10), (2, 20)]), outcomes: Vec::new() };
-        schedule.engine.set_deadlock_policy(deadlocks);
+        schedule.engine.set_deadlock_policy(deadlock_policy);
         let mut txns = levels.map(|level| schedule.engine.begin(level));
         for step in steps.split("; ") {
             let (session, op) = step.split_once(' ').expect("a session and an operation");
@@ -84,61 +92,69 @@ impl Schedule {
             let number = |text: &str| text.parse::<i64>().expect("a number");
             let filter = |text: &str| match (text.split_once(':'), text.split_once("..")) {
                 (Some(("value", value)), _) => Filter::Value(number(value)),
-                (Some(("multiple-of", divisor)), _) => Filter::Multiple(number(divisor)),
-                (_, Some((first, end))) => {
-                    Filter::Range(number(first), (number(end) - number(first)) as u32)
-                }
+                (Some(("multiple-of", divisor)), _) => Filter::MultipleOf(number(divisor)),
+                (_, Some((first, end))) => Filter::Range {
+                    first: number(first),
+                    count: (number(end) - number(first)) as u32,
+                },
                 _ if text == "*" => Filter::All,
                 _ => Filter::Key(number(text)),
             };
-            let (verb, rest) = op.split_once(' ').unwrap_or((op, ""));
+            let (verb, argument) = op.split_once(' ').unwrap_or((op, ""));
             let outcome = match verb {
                 "begin-read-only" | "begin-deferrable" | "begin-as-of" => {
                     let mode = match verb {
                         "begin-read-only" => ReadOnlyMode::Now,
                         "begin-deferrable" => ReadOnlyMode::Deferrable,
-                        _ => ReadOnlyMode::AsOf(Timestamp::after_commits(number(rest) as u64)),
+                        _ => ReadOnlyMode::AsOf(Timestamp::after_commits(number(argument) as u64)),
                     };
-                    let begun = schedule.engine.begin_read_only(levels[session], mode);
-                    txns[session] = begun.unwrap_or(id);
+                    let begin_result = schedule.engine.begin_read_only(levels[session], mode);
+                    txns[session] = begin_result.unwrap_or(id);
                     // BEGIN and ABORT have no output, so they borrow one that formats as `ok`.
-                    begun.map_or_else(StatementStatus::Failed, |_| {
+                    begin_result.map_or_else(StatementStatus::Failed, |_| {
                         StatementStatus::Done(StatementOutput::Savepoint)
                     })
                 }
                 "commit" => schedule.engine.commit(id),
                 "abort" => {
                     schedule.engine.abort(id);
-                    StatementStatus::Done(StatementOutput::Ended(true))
+                    StatementStatus::Done(StatementOutput::Ended { committed: true })
                 }
-                "savepoint" => schedule.engine.savepoint(id, SavepointOp::Set(number(rest) as u32)),
-                "rollback-to" => schedule.engine.savepoint(id, SavepointOp::RollbackTo(number(rest) as u32)),
-                "release" => schedule.engine.savepoint(id, SavepointOp::Release(number(rest) as u32)),
-                "read" => schedule.engine.execute(id, Statement::Read(filter(rest))),
+                "savepoint" => {
+                    schedule.engine.savepoint(id, SavepointOp::Set(number(argument) as u32))
+                }
+                "rollback-to" => {
+                    schedule.engine.savepoint(id, SavepointOp::RollbackTo(number(argument) as u32))
+                }
+                "release" => {
+                    schedule.engine.savepoint(id, SavepointOp::Release(number(argument) as u32))
+                }
+                "read" => schedule.engine.execute(id, Statement::Read(filter(argument))),
                 "lock" => schedule
                     .engine
-                    .execute(id, Statement::Lock(filter(rest), super::WaitPolicy::Wait)),
-                "delete" => schedule.engine.execute(id, Statement::Delete(filter(rest))),
+                    .execute(id, Statement::Lock(filter(argument), super::WaitPolicy::Wait)),
+                "delete" => schedule.engine.execute(id, Statement::Delete(filter(argument))),
                 "insert" => {
-                    let (key, value) = rest.split_once('=').expect("a value");
+                    let (key, value) = argument.split_once('=').expect("a value");
                     schedule.engine.execute(id, Statement::Insert(number(key), number(value)))
                 }
                 "update" => {
-                    let (rows, change) = rest.split_once(['=', '+']).expect("an assignment");
-                    let is_increment = rest.contains('+');
-                    let change = if is_increment {
-                        Assignment::By(number(change))
+                    let (rows, assignment) =
+                        argument.split_once(['=', '+']).expect("an assignment");
+                    let is_increment = argument.contains('+');
+                    let assignment = if is_increment {
+                        Assignment::By(number(assignment))
                     } else {
-                        Assignment::To(number(change))
+                        Assignment::To(number(assignment))
                     };
-                    schedule.engine.execute(id, Statement::Update(filter(rows), change))
+                    schedule.engine.execute(id, Statement::Update(filter(rows), assignment))
                 }
                 other => panic!("unknown operation `{other}`"),
             };
             schedule.outcomes.push(format_status(&outcome));
-            while let Some((id, step)) = schedule.engine.resume_next() {
-                let index = txns.iter().position(|known| *known == id).map_or(0, |index| index + 1);
-                schedule.outcomes.push(alloc::format!("T{index}:{}", format_status(&step)));
+            while let Some((id, status)) = schedule.engine.resume_next() {
+                let index = txns.iter().position(|txn| *txn == id).map_or(0, |index| index + 1);
+                schedule.outcomes.push(alloc::format!("T{index}:{}", format_status(&status)));
             }
         }
         schedule
@@ -158,7 +174,11 @@ fn hermitage_matches_postgresql() {
                 "ok blocked ok ok T2:conflict aborted rolled-back 1=11,2=21",
             ],
         ),
-        ("g1a", "T1 update 1=101; T2 read 1; T1 abort; T2 read 1; T2 commit", ["ok 1=10 ok 1=10 ok"; 3]),
+        (
+            "g1a",
+            "T1 update 1=101; T2 read 1; T1 abort; T2 read 1; T2 commit",
+            ["ok 1=10 ok 1=10 ok"; 3],
+        ),
         (
             "g1b",
             "T1 update 1=101; T2 read 1; T1 update 1=11; T1 commit; T2 read 1; T2 commit",
@@ -187,7 +207,11 @@ fn hermitage_matches_postgresql() {
         (
             "pmp-write",
             "T1 update *+10; T2 delete value:20; T1 commit; T2 read value:20; T2 commit",
-            ["ok blocked ok T2:ok 1=20 ok", "ok blocked ok T2:conflict aborted rolled-back", "ok blocked ok T2:conflict aborted rolled-back"],
+            [
+                "ok blocked ok T2:ok 1=20 ok",
+                "ok blocked ok T2:conflict aborted rolled-back",
+                "ok blocked ok T2:conflict aborted rolled-back",
+            ],
         ),
         (
             "p4",
@@ -297,17 +321,24 @@ fn deadlock_aborts_last_waiter() {
 #[test]
 fn gc_keeps_visible_versions() {
     let mut engine = Engine::new([(1, 10), (2, 20)]);
-    let old = engine.begin(IsolationLevel::RepeatableRead);
-    assert_eq!(format_status(&engine.execute(old, Statement::Read(Filter::Key(2)))), "2=20");
+    let old_reader = engine.begin(IsolationLevel::RepeatableRead);
+    assert_eq!(format_status(&engine.execute(old_reader, Statement::Read(Filter::Key(2)))), "2=20");
     for value in 0..5 {
         let id = engine.begin(IsolationLevel::ReadCommitted);
         engine.execute(id, Statement::Update(Filter::Key(1), Assignment::To(value)));
         engine.execute(id, Statement::Delete(Filter::Key(2)));
         engine.commit(id);
     }
-    assert_eq!(engine.collect_garbage(), 0, "the open snapshot should hold back garbage collection");
-    assert_eq!(format_status(&engine.execute(old, Statement::Read(Filter::All))), "1=10,2=20");
-    engine.commit(old);
+    assert_eq!(
+        engine.collect_garbage(),
+        0,
+        "the open snapshot should hold back garbage collection"
+    );
+    assert_eq!(
+        format_status(&engine.execute(old_reader, Statement::Read(Filter::All))),
+        "1=10,2=20"
+    );
+    engine.commit(old_reader);
     assert_eq!(engine.collect_garbage(), 6);
     assert_eq!(engine.rows(), [(1, 4)]);
 }
@@ -318,10 +349,10 @@ type TxnHistory = Vec<(Statement, StatementOutput)>;
 fn random_statement(rng: &mut Rng) -> Statement {
     let key = |rng: &mut Rng| rng.between(1, 4) as i64;
     let filter = match rng.below(6) {
-        5 => Filter::Range(key(rng), 2),
+        5 => Filter::Range { first: key(rng), count: 2 },
         0 => Filter::All,
         1 => Filter::Value(10 * key(rng)),
-        2 => Filter::Multiple(rng.between(3, 4) as i64),
+        2 => Filter::MultipleOf(rng.between(3, 4) as i64),
         _ => Filter::Key(key(rng)),
     };
     match rng.below(10) {
@@ -338,7 +369,7 @@ struct RandomRun {
     committed: Vec<TransactionId>,
     histories: Vec<TxnHistory>,
     /// Transactions started.
-    count: usize,
+    txn_count: usize,
     /// The rows at the end.
     rows: Vec<(i64, i64)>,
     /// Whether any transaction aborted on a conflict.
@@ -361,11 +392,11 @@ fn random_run_with_bugs(level: IsolationLevel, bugs: Bugs, rng: &mut Rng) -> Ran
     let txns: Vec<TransactionId> = (0..rng.between(2, 4)).map(|_| engine.begin(level)).collect();
     let mut histories: Vec<TxnHistory> = txns.iter().map(|_| Vec::new()).collect();
     let mut remaining: Vec<u64> = txns.iter().map(|_| rng.between(2, 5)).collect();
-    let mut waits: Vec<Option<Statement>> = txns.iter().map(|_| None).collect();
+    let mut blocked_statements: Vec<Option<Statement>> = txns.iter().map(|_| None).collect();
     let (mut committed, mut aborted) = (Vec::new(), false);
     loop {
-        let runnable =
-            (0..txns.len()).filter(|index| remaining[*index] > 0 && waits[*index].is_none());
+        let runnable = (0..txns.len())
+            .filter(|index| remaining[*index] > 0 && blocked_statements[*index].is_none());
         let runnable: Vec<usize> = runnable.collect();
         let Some(index) = runnable.get(rng.below(runnable.len().max(1) as u64) as usize).copied()
         else {
@@ -374,33 +405,41 @@ fn random_run_with_bugs(level: IsolationLevel, bugs: Bugs, rng: &mut Rng) -> Ran
         remaining[index] -= 1;
         if remaining[index] == 0 {
             match engine.commit(txns[index]) {
-                StatementStatus::Done(StatementOutput::Ended(true)) => committed.push(index),
+                StatementStatus::Done(StatementOutput::Ended { committed: true }) => {
+                    committed.push(index)
+                }
                 outcome => aborted |= is_conflict_abort(&outcome),
             }
         } else {
             let statement = random_statement(rng);
             match engine.execute(txns[index], statement) {
-                StatementStatus::Done(answer) => histories[index].push((statement, answer)),
-                StatementStatus::Blocked(_) => waits[index] = Some(statement),
+                StatementStatus::Done(output) => histories[index].push((statement, output)),
+                StatementStatus::Blocked(_) => blocked_statements[index] = Some(statement),
                 outcome @ StatementStatus::Failed(_) => aborted |= is_conflict_abort(&outcome),
             }
         }
-        while let Some((id, step)) = engine.resume_next() {
-            let index = txns.iter().position(|known| *known == id).expect("the resumed transaction should belong to this run");
-            match (step, waits[index].take()) {
-                (StatementStatus::Done(answer), Some(statement)) => {
-                    histories[index].push((statement, answer));
+        while let Some((id, status)) = engine.resume_next() {
+            let index = txns
+                .iter()
+                .position(|txn| *txn == id)
+                .expect("the resumed transaction should belong to this run");
+            match (status, blocked_statements[index].take()) {
+                (StatementStatus::Done(output), Some(statement)) => {
+                    histories[index].push((statement, output));
                 }
-                (StatementStatus::Blocked(_), statement) => waits[index] = statement,
+                (StatementStatus::Blocked(_), statement) => blocked_statements[index] = statement,
                 (outcome, _) => aborted |= is_conflict_abort(&outcome),
             }
         }
     }
-    assert!(waits.iter().all(Option::is_none), "{level:?}: a statement is still blocked");
+    assert!(
+        blocked_statements.iter().all(Option::is_none),
+        "{level:?}: a statement is still blocked"
+    );
     let histories = committed.iter().map(|index| core::mem::take(&mut histories[*index])).collect();
     let committed = committed.into_iter().map(|index| txns[index]).collect();
-    let (count, rows, accesses) = (txns.len(), engine.rows(), engine.take_accesses());
-    RandomRun { committed, histories, count, rows, aborted, accesses, initial_versions }
+    let (txn_count, rows, accesses) = (txns.len(), engine.rows(), engine.take_accesses());
+    RandomRun { committed, histories, txn_count, rows, aborted, accesses, initial_versions }
 }
 
 fn is_conflict_abort(outcome: &StatementStatus) -> bool {
@@ -425,8 +464,8 @@ fn has_serial_order(
     let mut engine = Engine::new(ROWS);
     for index in prefix.iter() {
         let id = engine.begin(IsolationLevel::ReadCommitted);
-        for (statement, answer) in &histories[*index] {
-            if engine.execute(id, *statement) != StatementStatus::Done(answer.clone()) {
+        for (statement, output) in &histories[*index] {
+            if engine.execute(id, *statement) != StatementStatus::Done(output.clone()) {
                 return false;
             }
         }
@@ -449,7 +488,7 @@ fn has_serial_order(
 
 #[test]
 fn only_serializable_guarantees_a_serial_order() {
-    for (level, always) in [
+    for (level, is_serializable) in [
         (IsolationLevel::Serializable, true),
         (IsolationLevel::RepeatableRead, false),
         (IsolationLevel::ReadCommitted, false),
@@ -460,15 +499,18 @@ fn only_serializable_guarantees_a_serial_order() {
             let RandomRun { mut histories, rows, aborted: failed, .. } =
                 random_run(level, &mut rng);
             let has_serial_order = has_serial_order(&mut histories, &mut Vec::new(), &rows);
-            assert!(has_serial_order || !always, "{level:?} {round}: {histories:?} {rows:?}");
+            assert!(
+                has_serial_order || !is_serializable,
+                "{level:?} {round}: {histories:?} {rows:?}"
+            );
             non_serializable += u32::from(!has_serial_order);
             aborted += u32::from(failed);
         }
         assert_eq!(
             non_serializable > 100,
-            !always,
+            !is_serializable,
             "{level:?}: {non_serializable} runs have no serial order"
         );
-        assert!(aborted > 100 || !always, "{level:?}: only {aborted} runs had an abort");
+        assert!(aborted > 100 || !is_serializable, "{level:?}: only {aborted} runs had an abort");
     }
 }

@@ -25,11 +25,11 @@ impl Engine {
     pub(super) fn execute_ordered(
         &mut self,
         id: TransactionId,
-        mut running: ActiveStatement,
+        mut active_statement: ActiveStatement,
     ) -> StatementStatus {
-        let (rules, statement) = (self.rules(id), running.statement);
+        let (rules, statement) = (self.rules(id), active_statement.statement);
         let Some(filter) = read_filter(statement) else {
-            return StatementStatus::Failed(TxnError::Busy);
+            return StatementStatus::Failed(TxnError::InvalidState);
         };
         if rules.read_policy == ReadPolicy::StatementSnapshot && !rules.first_writer_wins {
             self.transactions[id.index()].snapshot = Some(self.last_commit_ts);
@@ -38,10 +38,10 @@ impl Engine {
             && let Some((key, writer)) = self.earlier_intent(id, filter)
         {
             self.transactions[id.index()].current_key = key;
-            return self.wait(id, running, writer);
+            return self.wait(id, active_statement, writer);
         }
         if self.access_log.is_enabled() {
-            running.read_versions = self.visible_versions(id, statement);
+            active_statement.read_versions = self.visible_versions(id, statement);
         }
         let changes = match statement {
             Statement::Insert(key, value) => self.prepare_insert(id, key).map(|row_id| {
@@ -49,14 +49,14 @@ impl Engine {
                 Vec::from([row])
             }),
             Statement::Read(_) => Ok(Vec::new()),
-            _ => self.prepare_writes(id, filter, &mut running),
+            _ => self.prepare_writes(id, filter, &mut active_statement),
         };
         let changes = match changes {
             Ok(changes) => changes,
             Err(Interruption::Blocked(other)) if rules.no_wait => {
                 return self.fail(id, TxnError::Locked(other.0));
             }
-            Err(Interruption::Blocked(other)) => return self.wait(id, running, other),
+            Err(Interruption::Blocked(other)) => return self.wait(id, active_statement, other),
             Err(Interruption::Failed(failure)) => return self.fail(id, failure),
         };
         if let Statement::Read(_) = statement {
@@ -64,30 +64,31 @@ impl Engine {
             let row = |(row_id, _): &(RowId, VersionId)| {
                 Some((row_id.0, self.visible_version(id, self.rows.get(row_id)?)?.value?))
             };
-            running.result_rows = rows.iter().filter_map(row).collect();
+            active_statement.result_rows = rows.iter().filter_map(row).collect();
         }
-        self.log_read(id, &mut running);
+        self.log_read(id, &mut active_statement);
         // A serializable writer must not later commit inside this snapshot, so the reader pushes
         // the writer's timestamp instead of waiting.
-        let pushes = self.transactions[id.index()].level == IsolationLevel::CockroachRepeatableRead;
-        if pushes {
+        let pushes_writers =
+            self.transactions[id.index()].level == IsolationLevel::CockroachRepeatableRead;
+        if pushes_writers {
             self.push_writers(filter);
         }
-        if rules.validates_reads || pushes {
+        if rules.validates_reads || pushes_writers {
             self.transactions[id.index()].reads.push(filter);
         }
-        running.affected_rows = changes.len() as u32;
+        active_statement.affected_rows = changes.len() as u32;
         for (row_id, old, new) in changes {
             if self.write(id, row_id, (old, new)).is_ok() && self.is_read_later(id, row_id.0) {
                 self.transactions[id.index()].is_pushed = true;
             }
         }
-        running.result_rows.sort();
+        active_statement.result_rows.sort();
         StatementStatus::Done(match statement {
             Statement::Read(_) | Statement::Lock(..) => {
-                StatementOutput::Rows(running.result_rows.into())
+                StatementOutput::Rows(active_statement.result_rows.into())
             }
-            _ => StatementOutput::Changed(running.affected_rows),
+            _ => StatementOutput::RowsAffected(active_statement.affected_rows),
         })
     }
 
@@ -98,15 +99,15 @@ impl Engine {
         filter: Filter,
     ) -> Option<(Key, (TransactionId, VersionId))> {
         let read_ts = self.transactions[id.index()].snapshot;
-        let is_before = |by: TransactionId| {
-            let other = &self.transactions[by.index()];
-            by != id
+        let is_earlier_writer = |writer: TransactionId| {
+            let other = &self.transactions[writer.index()];
+            writer != id
                 && other.state == TxnState::Active
                 && !other.is_pushed
                 && other.snapshot <= read_ts
         };
         self.covered_rows(filter).find_map(|((key, _), row)| {
-            let version = row.versions.iter().find(|version| is_before(version.writer))?;
+            let version = row.versions.iter().find(|version| is_earlier_writer(version.writer))?;
             Some((*key, (version.writer, version.id)))
         })
     }
@@ -127,8 +128,9 @@ impl Engine {
             .covered_rows(filter)
             .flat_map(|(_, row)| &row.versions)
             .map(|version| version.writer);
-        let open: Vec<TransactionId> = writers.filter(|by| self.is_active(*by)).collect();
-        for writer in open {
+        let active_writers: Vec<TransactionId> =
+            writers.filter(|writer| self.is_active(*writer)).collect();
+        for writer in active_writers {
             self.transactions[writer.index()].is_pushed = true;
         }
     }
@@ -147,10 +149,10 @@ impl Engine {
         }
         let newest = row.versions.last().copied();
         if newest.is_some_and(|version| version.value.is_some()) {
-            return Err(Interruption::Failed(TxnError::Exists));
+            return Err(Interruption::Failed(TxnError::DuplicateKey));
         }
-        let seen = self.visible_version(id, row).map(|version| version.id);
-        match newest.filter(|newest| Some(newest.id) != seen) {
+        let visible_id = self.visible_version(id, row).map(|version| version.id);
+        match newest.filter(|newest| Some(newest.id) != visible_id) {
             Some(newest) => Err(Interruption::Failed(TxnError::ConcurrentUpdate(newest.writer))),
             None => Ok((key, 0)),
         }
@@ -162,17 +164,17 @@ impl Engine {
         &mut self,
         id: TransactionId,
         filter: Filter,
-        running: &mut ActiveStatement,
+        active_statement: &mut ActiveStatement,
     ) -> Result<Vec<RowChange>, Interruption> {
         let (mut changes, mut to_lock) = (Vec::new(), Vec::new());
-        running.result_rows.clear();
+        active_statement.result_rows.clear();
         for (row_id, version_id) in self.matching_rows(id, filter) {
             self.transactions[id.index()].current_key = row_id.0;
             let Some(row) = self.rows.get(&row_id) else { continue };
             match (
                 self.lock_holder(id, row)
                     .or(self.lock_table_blocker(id, LockTarget::Row(row_id.0))),
-                running.statement,
+                active_statement.statement,
             ) {
                 (Some((other, _)), Statement::Lock(_, WaitPolicy::NoWait)) => {
                     return Err(Interruption::Failed(TxnError::Locked(other)));
@@ -188,13 +190,13 @@ impl Engine {
                 return Err(Interruption::Failed(TxnError::ConcurrentUpdate(newest.writer)));
             }
             let Some(value) = newest.value else { continue };
-            match running.statement {
-                Statement::Update(_, change) => {
-                    changes.push((row_id, Some(value), Some(change.apply(value))));
+            match active_statement.statement {
+                Statement::Update(_, assignment) => {
+                    changes.push((row_id, Some(value), Some(assignment.apply(value))));
                 }
                 Statement::Delete(_) => changes.push((row_id, Some(value), None)),
                 Statement::Read(_) | Statement::Lock(..) | Statement::Insert(..) => {
-                    running.result_rows.push((row_id.0, value));
+                    active_statement.result_rows.push((row_id.0, value));
                     to_lock.push(row_id);
                 }
             }
@@ -208,43 +210,44 @@ impl Engine {
     /// Whether another transaction read `key` at or after this one's timestamp (the timestamp cache
     /// check).
     fn is_read_later(&self, id: TransactionId, key: Key) -> bool {
-        if self.bugs.has(Bug::EarlyTimestamp) {
+        if self.bugs.has(Bug::SkipTimestampPush) {
             return false;
         }
         let write_ts = self.transactions[id.index()].snapshot;
         let mut others = self.transactions.entries();
-        others.any(|(other, it)| {
-            let counts = other != id && it.state != TxnState::Aborted && it.snapshot >= write_ts;
-            counts && it.reads.iter().any(|filter| filter.covers_key(key))
+        others.any(|(other, txn)| {
+            let is_later_reader =
+                other != id && txn.state != TxnState::Aborted && txn.snapshot >= write_ts;
+            is_later_reader && txn.reads.iter().any(|filter| filter.covers_key(key))
         })
     }
 
     /// Commits at the snapshot timestamp or, if pushed, at a new one after a read refresh.
     pub(super) fn commit_ordered(&mut self, id: TransactionId) -> StatementStatus {
         let txn = &self.transactions[id.index()];
-        if !txn.is_pushed || !txn.wrote {
+        if !txn.is_pushed || !txn.has_writes {
             let commit_ts = txn.snapshot.unwrap_or(self.last_commit_ts);
             self.transactions[id.index()].state = TxnState::Committed(commit_ts);
             self.release_locks(id);
-            return StatementStatus::Done(StatementOutput::Ended(true));
+            return StatementStatus::Done(StatementOutput::Ended { committed: true });
         }
         if let Some((other, key)) = self.validation_conflict(id)
-            && !self.bugs.has(Bug::BlindRefresh)
+            && !self.bugs.has(Bug::SkipReadRefresh)
         {
-            self.explain_validation_failure(id, other, key);
+            self.report_validation_failure(id, other, key);
             self.roll_back(id);
             return StatementStatus::Failed(TxnError::SerializationFailure);
         }
         self.last_commit_ts += 1;
-        let now = self.last_commit_ts;
+        let commit_ts = self.last_commit_ts;
         let txn = &mut self.transactions[id.index()];
-        (txn.state, txn.snapshot) = (TxnState::Committed(now), Some(now));
+        (txn.state, txn.snapshot) = (TxnState::Committed(commit_ts), Some(commit_ts));
         // The reads moved to the new timestamp, so push their active writers past it.
         for filter in txn.reads.clone() {
             self.push_writers(filter);
         }
         self.release_locks(id);
-        StatementStatus::Done(StatementOutput::Ended(true))
+        StatementStatus::Done(StatementOutput::Ended { committed: true })
     }
 }
 

@@ -75,16 +75,16 @@ pub(super) struct Transaction {
     /// Overrides `snapshot` for reads.
     pub(super) read_ts: Option<u64>,
     pub(super) state: TxnState,
-    pub(super) wrote: bool,
+    pub(super) has_writes: bool,
     /// The client has called commit or abort.
     pub(super) ended: bool,
-    pub(super) running: Option<Box<ActiveStatement>>,
+    pub(super) active_statement: Option<Box<ActiveStatement>>,
     /// Must commit at a new timestamp because a written key was read at a later one.
     pub(super) is_pushed: bool,
     /// Holds locks on rows it has not written.
     pub(super) has_row_locks: bool,
     /// Rows written or locked.
-    pub(super) touched: Vec<RowId>,
+    pub(super) touched_rows: Vec<RowId>,
     /// Predicates for commit-time validation.
     pub(super) reads: Vec<Filter>,
     /// Oldest first.
@@ -108,12 +108,12 @@ impl Transaction {
             snapshot: None,
             read_ts: None,
             state: TxnState::Active,
-            wrote: false,
+            has_writes: false,
             ended: false,
-            running: None,
+            active_statement: None,
             is_pushed: false,
             has_row_locks: false,
-            touched: Vec::new(),
+            touched_rows: Vec::new(),
             reads: Vec::new(),
             savepoints: Vec::new(),
             has_failed: false,

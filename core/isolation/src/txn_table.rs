@@ -11,7 +11,7 @@ pub(super) const INITIAL_LOAD_TS: u64 = 1;
 /// Transactions by ID. A pruned ID is frozen: it counts as committed before all others.
 #[derive(Clone, Debug)]
 pub(super) struct TxnTable {
-    first: usize,
+    first_retained: usize,
     retained: VecDeque<Transaction>,
     /// Placeholder returned for pruned IDs.
     frozen: Transaction,
@@ -19,7 +19,7 @@ pub(super) struct TxnTable {
 
 impl Default for TxnTable {
     fn default() -> Self {
-        Self { first: 0, retained: VecDeque::new(), frozen: Self::frozen() }
+        Self { first_retained: 0, retained: VecDeque::new(), frozen: Self::frozen() }
     }
 }
 
@@ -31,17 +31,17 @@ impl TxnTable {
     }
 
     pub(super) fn next_id(&self) -> usize {
-        self.first + self.retained.len()
+        self.first_retained + self.retained.len()
     }
 
     /// The lowest retained ID.
-    pub(super) fn first(&self) -> usize {
-        self.first
+    pub(super) fn first_retained(&self) -> usize {
+        self.first_retained
     }
 
     /// Whether the transaction was pruned, making its writes visible to every snapshot.
     pub(super) fn is_frozen(&self, id: TransactionId) -> bool {
-        id.index() < self.first
+        id.index() < self.first_retained
     }
 
     pub(super) fn push(&mut self, transaction: Transaction) {
@@ -49,15 +49,15 @@ impl TxnTable {
     }
 
     pub(super) fn get(&self, index: usize) -> Option<&Transaction> {
-        self.retained.get(index.checked_sub(self.first)?)
+        self.retained.get(index.checked_sub(self.first_retained)?)
     }
 
     pub(super) fn get_mut(&mut self, index: usize) -> Option<&mut Transaction> {
-        self.retained.get_mut(index.checked_sub(self.first)?)
+        self.retained.get_mut(index.checked_sub(self.first_retained)?)
     }
 
     pub(super) fn entries(&self) -> impl Iterator<Item = (TransactionId, &Transaction)> {
-        (self.first as u32..).map(TransactionId).zip(&self.retained)
+        (self.first_retained as u32..).map(TransactionId).zip(&self.retained)
     }
 
     pub(super) fn iter(&self) -> impl ExactSizeIterator<Item = &Transaction> {
@@ -67,26 +67,26 @@ impl TxnTable {
     /// Drops finished transactions from the front. Stops at the first one that was concurrent with
     /// a live transaction, that is, one still active or committed after `watermark`.
     pub(super) fn prune(&mut self, watermark: u64) {
-        let is_live = |it: &&Transaction| match it.state {
+        let is_live = |txn: &&Transaction| match txn.state {
             TxnState::Active => true,
             TxnState::Committed(commit_ts) => commit_ts > watermark,
             TxnState::Aborted => false,
         };
-        let snapshots = self.retained.iter().filter(is_live).filter_map(|it| it.snapshot);
+        let snapshots = self.retained.iter().filter(is_live).filter_map(|txn| txn.snapshot);
         let horizon = snapshots.min().unwrap_or(watermark).min(watermark);
         // Under timestamp ordering, reads at an equal timestamp still conflict.
         let is_timestamp_ordered =
-            |it: &Transaction| it.level == IsolationLevel::CockroachSerializable;
-        let can_prune = |it: &Transaction| match it.state {
+            |txn: &Transaction| txn.level == IsolationLevel::CockroachSerializable;
+        let can_prune = |txn: &Transaction| match txn.state {
             TxnState::Active => false,
             TxnState::Committed(commit_ts) => {
-                commit_ts < horizon || commit_ts == horizon && !is_timestamp_ordered(it)
+                commit_ts < horizon || commit_ts == horizon && !is_timestamp_ordered(txn)
             }
-            TxnState::Aborted => it.ended,
+            TxnState::Aborted => txn.ended,
         };
         while self.retained.front().is_some_and(can_prune) {
             self.retained.pop_front();
-            self.first += 1;
+            self.first_retained += 1;
         }
     }
 }
@@ -101,7 +101,7 @@ impl Index<usize> for TxnTable {
 
 impl IndexMut<usize> for TxnTable {
     fn index_mut(&mut self, index: usize) -> &mut Transaction {
-        match index.checked_sub(self.first).filter(|index| *index < self.retained.len()) {
+        match index.checked_sub(self.first_retained).filter(|index| *index < self.retained.len()) {
             Some(index) => &mut self.retained[index],
             None => {
                 self.frozen = Self::frozen();

@@ -29,7 +29,7 @@ struct ScanState {
     id: TransactionId,
     view: ReadView,
     filter: Filter,
-    tracked: bool,
+    is_ssi_tracked: bool,
     rows: Vec<(Key, Value)>,
     writers: Vec<TransactionId>,
 }
@@ -42,15 +42,16 @@ impl Engine {
             let version = self.latest_committed(row)?;
             Some((version.id, version.value?))
         };
-        let all = self.rows.iter();
-        all.filter_map(|((key, _), row)| newest(row).map(|(id, value)| (*key, id, value))).collect()
+        let rows = self.rows.iter();
+        rows.filter_map(|((key, _), row)| newest(row).map(|(id, value)| (*key, id, value)))
+            .collect()
     }
 
     /// The final value of each key the transaction wrote; `None` for a delete.
     #[must_use]
     pub fn write_set(&self, id: TransactionId) -> Vec<(Key, Option<Value>)> {
         let mut written: BTreeMap<Key, Version> = BTreeMap::new();
-        for row_id in &self.transactions[id.index()].touched {
+        for row_id in &self.transactions[id.index()].touched_rows {
             let versions = self.rows.get(row_id).map_or(&[][..], |row| &row.versions);
             if let Some(own_version) = versions.iter().rfind(|version| version.writer == id) {
                 let last = written.entry(row_id.0).or_insert(*own_version);
@@ -92,10 +93,10 @@ impl Engine {
         {
             return Some(*last);
         }
-        let lag = |by: TransactionId| {
+        let lag = |txn: TransactionId| {
             // Odd and even transaction IDs use different oracles.
-            let foreign = oracle_lags && (by.0 ^ id.0) & 1 == 1;
-            if foreign { ORACLE_LAG } else { 0 }
+            let uses_other_oracle = oracle_lags && (txn.0 ^ id.0) & 1 == 1;
+            if uses_other_oracle { ORACLE_LAG } else { 0 }
         };
         let is_visible = |version: &&Version| match self.state(version.writer) {
             _ if version.writer == id => true,
@@ -113,16 +114,18 @@ impl Engine {
         &self,
         id: TransactionId,
         filter: Filter,
-        tracked: bool,
+        is_ssi_tracked: bool,
     ) -> (Vec<(Key, Value)>, Vec<TransactionId>) {
         let (view, rows, writers) = (self.read_view(id), Vec::new(), Vec::new());
-        let mut scan = ScanState { id, view, filter, tracked, rows, writers };
+        let mut scan = ScanState { id, view, filter, is_ssi_tracked, rows, writers };
         // Monomorphize per filter, since the predicate dominates the cost per row.
         match filter {
             Filter::All => self.scan(&mut scan, self.rows.len()),
-            Filter::Range(_, count) => self.scan(&mut scan, self.rows.len().min(count as usize)),
+            Filter::Range { count, .. } => {
+                self.scan(&mut scan, self.rows.len().min(count as usize))
+            }
             Filter::Value(wanted) => self.scan_filtered(&mut scan, |_, value| value == wanted),
-            Filter::Keys(_) | Filter::Multiple(_) => {
+            Filter::Keys(_) | Filter::MultipleOf(_) => {
                 self.scan_filtered(&mut scan, |key, value| filter.matches(key, value));
             }
             Filter::Key(_) => self.covered_rows(filter).for_each(|(row_id, row)| {
@@ -141,13 +144,13 @@ impl Engine {
     fn scan(&self, scan: &mut ScanState, capacity: usize) {
         scan.rows.reserve(capacity);
         for page @ (ids, newest, _) in self.rows.pages_between(scan.filter.bounds()) {
-            let (before, mut all_frozen) = (scan.rows.len(), true);
+            let (previous_len, mut all_frozen) = (scan.rows.len(), true);
             scan.rows.extend(ids.iter().zip(newest).map(|(id, newest)| {
                 all_frozen &= self.transactions.is_frozen(newest.writer) & newest.exists;
                 (id.0, newest.value)
             }));
             if !all_frozen {
-                scan.rows.truncate(before);
+                scan.rows.truncate(previous_len);
                 self.scan_page(scan, page, |_, _| true);
             }
         }
@@ -199,7 +202,7 @@ impl Engine {
             Filter::Value(wanted) => row.versions.iter().any(|it| it.value == Some(wanted)),
             filter => filter.covers_key(*key),
         };
-        if scan.tracked && may_match(scan.filter) {
+        if scan.is_ssi_tracked && may_match(scan.filter) {
             let (id, snapshot, filter) = (scan.id, scan.view.snapshot, scan.filter);
             self.collect_invisible_writers(id, snapshot, filter, (*key, row), &mut scan.writers);
         }
@@ -234,7 +237,8 @@ impl Engine {
             let version = self.visible_version(id, row)?;
             filter.matches(row_id.0, version.value?).then_some((*row_id, version.id))
         };
-        let mut rows: Vec<(RowId, VersionId)> = self.covered_rows(filter).filter_map(matches).collect();
+        let mut rows: Vec<(RowId, VersionId)> =
+            self.covered_rows(filter).filter_map(matches).collect();
         rows.sort_by_key(|(_, version_id)| *version_id);
         rows.into()
     }
@@ -250,7 +254,8 @@ impl Engine {
             return None;
         }
         let writer = row.versions.last().map(|version| (version.writer, version.id));
-        let other = |(by, _): &(TransactionId, VersionId)| *by != id && self.is_active(*by);
-        writer.filter(other).or_else(|| row.locked_by.filter(other))
+        let is_other_active =
+            |(txn, _): &(TransactionId, VersionId)| *txn != id && self.is_active(*txn);
+        writer.filter(is_other_active).or_else(|| row.locked_by.filter(is_other_active))
     }
 }

@@ -4,7 +4,7 @@
 //! buckets that were working at its removal. Any node can leave and only its keys move; re-adding
 //! the last removed bucket restores its keys. Unlike in the paper, capacity doubles when exhausted.
 
-use super::{NO_OWNER, HashedKey, NodeSpec, Owners, Placement};
+use super::{HashedKey, NO_OWNER, NodeSpec, Owners, Placement};
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
 use shardlab_base::hash::mix;
@@ -22,22 +22,22 @@ pub struct Anchor {
     removed: Vec<u32>,
     nodes: Vec<NodeId>,
     /// Number of working buckets (N).
-    working: u32,
+    working_count: u32,
 }
 
 impl Anchor {
     #[must_use]
     pub fn new(capacity: u32) -> Self {
-        let numbers: Vec<u32> = (0..capacity.max(1)).collect();
+        let buckets: Vec<u32> = (0..capacity.max(1)).collect();
         Self {
             // Start as if all buckets had been removed in descending order.
-            size_at_removal: numbers.clone(),
-            successor: numbers.clone(),
-            working_set: numbers.clone(),
-            location: numbers.clone(),
-            removed: numbers.iter().rev().copied().collect(),
-            nodes: alloc::vec![NO_OWNER; numbers.len()],
-            working: 0,
+            size_at_removal: buckets.clone(),
+            successor: buckets.clone(),
+            working_set: buckets.clone(),
+            location: buckets.clone(),
+            removed: buckets.iter().rev().copied().collect(),
+            nodes: alloc::vec![NO_OWNER; buckets.len()],
+            working_count: 0,
         }
     }
 
@@ -60,8 +60,8 @@ impl Anchor {
 
     fn remove(&mut self, bucket: u32) {
         self.removed.push(bucket);
-        self.working -= 1;
-        let last = self.working;
+        self.working_count -= 1;
+        let last = self.working_count;
         self.size_at_removal[bucket as usize] = last;
         let replacement = self.working_set[last as usize];
         self.working_set[self.location[bucket as usize] as usize] = replacement;
@@ -73,12 +73,12 @@ impl Anchor {
         let bucket = self.removed.pop()?;
         let index = bucket as usize;
         self.size_at_removal[index] = 0;
-        let last = self.working as usize;
+        let last = self.working_count as usize;
         let displaced = self.working_set[last] as usize;
         self.location[displaced] = last as u32;
         self.working_set[self.location[index] as usize] = bucket;
         self.successor[index] = bucket;
-        self.working += 1;
+        self.working_count += 1;
         Some(bucket)
     }
 
@@ -111,7 +111,7 @@ impl Anchor {
 impl Placement for Anchor {
     fn owners(&self, hashed: HashedKey<'_>, count: usize) -> Owners {
         let mut owners = Owners::NONE;
-        let wanted = count.min(self.working as usize);
+        let wanted = count.min(self.working_count as usize);
         let mut key = hashed.position;
         for _ in 0..crate::REHASH_ATTEMPTS_PER_REPLICA * count {
             if owners.len() >= wanted {
@@ -125,11 +125,11 @@ impl Placement for Anchor {
     }
 
     fn owner(&self, hashed: HashedKey<'_>) -> Option<NodeId> {
-        (self.working > 0).then(|| self.nodes[self.bucket(hashed.position) as usize])
+        (self.working_count > 0).then(|| self.nodes[self.bucket(hashed.position) as usize])
     }
 
-    fn share(&self, node: NodeId) -> u32 {
-        if self.working_nodes().contains(&node) { 1_000_000 / self.working.max(1) } else { 0 }
+    fn share_ppm(&self, node: NodeId) -> u32 {
+        if self.working_nodes().contains(&node) { 1_000_000 / self.working_count.max(1) } else { 0 }
     }
 
     fn memory_bytes(&self) -> u64 {

@@ -25,15 +25,21 @@ pub struct Bounded {
     ring: Ring,
     slack_percent: u32,
     loads: BTreeMap<NodeId, u32>,
-    placed: u32,
-    steps: u64,
+    placed_rows: u32,
+    skipped_points: u64,
 }
 
 impl Bounded {
     /// `slack_percent` is ε: how far a node may exceed the mean load.
     #[must_use]
     pub fn new(vnodes: u32, slack_percent: u32) -> Self {
-        Self { ring: Ring::new(vnodes), slack_percent, loads: BTreeMap::new(), placed: 0, steps: 0 }
+        Self {
+            ring: Ring::new(vnodes),
+            slack_percent,
+            loads: BTreeMap::new(),
+            placed_rows: 0,
+            skipped_points: 0,
+        }
     }
 
     #[must_use]
@@ -55,8 +61,8 @@ impl Bounded {
 
     /// Number of ring points skipped so far.
     #[must_use]
-    pub fn steps(&self) -> u64 {
-        self.steps
+    pub fn skipped_points(&self) -> u64 {
+        self.skipped_points
     }
 
     /// The first node clockwise from `position` that satisfies `fits`.
@@ -71,7 +77,7 @@ impl Bounded {
             if fits(*node, self.loads.get(node).copied().unwrap_or(0)) {
                 return Some(*node);
             }
-            self.steps += 1;
+            self.skipped_points += 1;
         }
         None
     }
@@ -82,10 +88,10 @@ impl Bounded {
         for (_, node) in points[from..].iter().chain(&points[..from]) {
             if let Some(load) = self.loads.get_mut(node).filter(|load| **load < bound) {
                 *load += 1;
-                self.placed += 1;
+                self.placed_rows += 1;
                 return Some(*node);
             }
-            self.steps += 1;
+            self.skipped_points += 1;
         }
         None
     }
@@ -95,17 +101,17 @@ impl Bounded {
         &mut self,
         position: u64,
         bound: u32,
-        rows: &mut KeyGroups<'_>,
+        groups: &mut KeyGroups<'_>,
     ) -> Option<NodeId> {
-        let count = match rows.occurrence(position) {
+        let count = match groups.occurrence(position) {
             Occurrence::Later(node) => return Some(node),
-            Occurrence::First(1) => return self.assign_key(position, bound),
-            Occurrence::First(count) => count,
+            Occurrence::First { row_count: 1 } => return self.assign_key(position, bound),
+            Occurrence::First { row_count: count } => count,
         };
         let node = self.node_with_capacity(position, count, bound)?;
         *self.loads.entry(node).or_default() += count;
-        self.placed += count;
-        rows.record(position, node);
+        self.placed_rows += count;
+        groups.record(position, node);
         Some(node)
     }
 
@@ -126,7 +132,7 @@ impl Bounded {
         RebalanceProgress {
             bound,
             new_nodes,
-            counted: false,
+            loads_recounted: false,
             next: 0,
             shed_cursor: assignments.len(),
             group_owners: Vec::new(),
@@ -142,8 +148,8 @@ impl Bounded {
         budget: &mut u64,
     ) -> bool {
         let positions = keys.positions();
-        if !progress.counted {
-            progress.counted = true;
+        if !progress.loads_recounted {
+            progress.loads_recounted = true;
             self.recount_loads(assignments);
             *budget = budget.saturating_sub(assignments.len() as u64);
         }
@@ -152,21 +158,21 @@ impl Bounded {
             if *budget == 0 {
                 return false;
             }
-            let (at, before) = (progress.next, self.steps);
-            let mut rows = KeyGroups::new(keys, &mut progress.group_owners);
-            match rows.occurrence(positions[at]) {
-                Occurrence::Later(node) => assignments[at] = node,
-                Occurrence::First(count) => {
-                    self.reconsider(
+            let (index, skipped_before) = (progress.next, self.skipped_points);
+            let mut groups = KeyGroups::new(keys, &mut progress.group_owners);
+            match groups.occurrence(positions[index]) {
+                Occurrence::Later(node) => assignments[index] = node,
+                Occurrence::First { row_count: count } => {
+                    self.reassign_if_needed(
                         (bound, &progress.new_nodes),
-                        (positions[at], count),
-                        &mut assignments[at],
+                        (positions[index], count),
+                        &mut assignments[index],
                     );
-                    rows.record(positions[at], assignments[at]);
+                    groups.record(positions[index], assignments[index]);
                 }
             }
             progress.next += 1;
-            *budget = budget.saturating_sub(ASSIGN_COST + self.steps - before);
+            *budget = budget.saturating_sub(ASSIGN_COST + self.skipped_points - skipped_before);
         }
         // More nodes lower the bound, so overloaded nodes shed their newest keys.
         while progress.shed_cursor > 0 {
@@ -174,21 +180,21 @@ impl Bounded {
                 return false;
             }
             progress.shed_cursor -= 1;
-            let (at, before) = (progress.shed_cursor, self.steps);
+            let (index, skipped_before) = (progress.shed_cursor, self.skipped_points);
             if progress.shed_cursor + 1 == assignments.len() {
                 progress.group_owners.clear();
             }
-            let mut rows = KeyGroups::new(keys, &mut progress.group_owners);
-            match rows.occurrence(positions[at]) {
-                Occurrence::Later(node) => assignments[at] = node,
-                Occurrence::First(count) => {
-                    self.shed(bound, (positions[at], count), &mut assignments[at]);
-                    rows.record(positions[at], assignments[at]);
+            let mut groups = KeyGroups::new(keys, &mut progress.group_owners);
+            match groups.occurrence(positions[index]) {
+                Occurrence::Later(node) => assignments[index] = node,
+                Occurrence::First { row_count: count } => {
+                    self.shed(bound, (positions[index], count), &mut assignments[index]);
+                    groups.record(positions[index], assignments[index]);
                 }
             }
-            *budget = budget.saturating_sub(SHED_COST + self.steps - before);
+            *budget = budget.saturating_sub(SHED_COST + self.skipped_points - skipped_before);
         }
-        self.placed = positions.len() as u32;
+        self.placed_rows = positions.len() as u32;
         true
     }
 
@@ -206,14 +212,14 @@ impl Bounded {
     }
 
     /// Moves a key if its owner left or a new node with room precedes its owner.
-    fn reconsider(
+    fn reassign_if_needed(
         &mut self,
         (bound, new_nodes): (u32, &[NodeId]),
         (position, rows): (u64, u32),
         node: &mut NodeId,
     ) {
         let current = *node;
-        let found = if !self.loads.contains_key(node) {
+        let target = if !self.loads.contains_key(node) {
             self.node_with_capacity(position, rows, bound)
         } else if new_nodes.is_empty() {
             return;
@@ -223,14 +229,14 @@ impl Bounded {
                     || (load + rows <= bound && new_nodes.binary_search(&other).is_ok())
             })
         };
-        self.move_rows(rows, node, found);
+        self.move_rows(rows, node, target);
     }
 
     /// A key leaves a node that is above the bound, if another one has room for it.
     fn shed(&mut self, bound: u32, (position, rows): (u64, u32), node: &mut NodeId) {
         if rows <= bound && self.loads.get(node).is_some_and(|load| *load > bound) {
-            let found = self.first_fit(position, |_, load| load + rows <= bound);
-            self.move_rows(rows, node, found);
+            let target = self.first_fit(position, |_, load| load + rows <= bound);
+            self.move_rows(rows, node, target);
         }
     }
 
@@ -256,7 +262,7 @@ pub struct KeyGroups<'a> {
 
 enum Occurrence {
     /// First occurrence, with the key's total row count.
-    First(u32),
+    First { row_count: u32 },
     /// A later occurrence of a key that is already assigned to this node.
     Later(NodeId),
 }
@@ -273,13 +279,14 @@ impl<'a> KeyGroups<'a> {
     }
 
     fn occurrence(&self, position: u64) -> Occurrence {
-        let Some(at) = self.find(position) else { return Occurrence::First(1) };
-        self.group_owners[at].map_or(Occurrence::First(self.repeated[at].1), Occurrence::Later)
+        let Some(index) = self.find(position) else { return Occurrence::First { row_count: 1 } };
+        self.group_owners[index]
+            .map_or(Occurrence::First { row_count: self.repeated[index].1 }, Occurrence::Later)
     }
 
     fn record(&mut self, position: u64, node: NodeId) {
-        if let Some(at) = self.find(position) {
-            self.group_owners[at] = Some(node);
+        if let Some(index) = self.find(position) {
+            self.group_owners[index] = Some(node);
         }
     }
 }
@@ -289,7 +296,7 @@ pub struct RebalanceProgress {
     bound: u32,
     /// Nodes that held no keys, sorted.
     new_nodes: Vec<NodeId>,
-    counted: bool,
+    loads_recounted: bool,
     /// Cursor of the forward pass; `shed_cursor` then runs backwards.
     next: usize,
     shed_cursor: usize,
@@ -309,8 +316,8 @@ impl Placement for Bounded {
         self.ring.owners(key, count)
     }
 
-    fn share(&self, node: NodeId) -> u32 {
-        self.ring.share(node)
+    fn share_ppm(&self, node: NodeId) -> u32 {
+        self.ring.share_ppm(node)
     }
 
     fn memory_bytes(&self) -> u64 {
@@ -336,15 +343,15 @@ mod tests {
     use alloc::format;
 
     fn rebalance(ring: &mut Bounded, keys: &KeySet, assignments: &mut [NodeId]) {
-        let (mut at_once, mut expected) = (ring.clone(), assignments.to_vec());
-        let mut progress = at_once.begin_rebalance(&expected);
-        assert!(at_once.rebalance(&mut progress, keys, &mut expected, &mut u64::MAX.clone()));
+        let (mut unbudgeted, mut expected) = (ring.clone(), assignments.to_vec());
+        let mut progress = unbudgeted.begin_rebalance(&expected);
+        assert!(unbudgeted.rebalance(&mut progress, keys, &mut expected, &mut u64::MAX.clone()));
         let mut progress = ring.begin_rebalance(assignments);
-        let mut parts = 0;
+        let mut steps = 0;
         while !ring.rebalance(&mut progress, keys, assignments, &mut 5_000) {
-            parts += 1;
+            steps += 1;
         }
-        assert!(parts > 10 && *assignments == expected && *ring == at_once);
+        assert!(steps > 10 && *assignments == expected && *ring == unbudgeted);
     }
 
     #[test]

@@ -33,7 +33,7 @@ pub struct Query {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AccessPattern {
     /// Point lookup by key.
-    Row,
+    PointLookup,
     Scan,
 }
 
@@ -72,9 +72,9 @@ impl Table {
     /// Groups containing a queried column, or the first group for a key-only query.
     #[must_use]
     pub fn groups_needed(&self, groups: &[Vec<usize>], query: &Query) -> Vec<usize> {
-        let wants = |column: &usize| *column > 0 && query.columns.contains(column);
+        let is_queried = |column: &usize| *column > 0 && query.columns.contains(column);
         let needed: Vec<usize> =
-            (0..groups.len()).filter(|&at| groups[at].iter().any(wants)).collect();
+            (0..groups.len()).filter(|&index| groups[index].iter().any(is_queried)).collect();
         match needed.is_empty() && !groups.is_empty() {
             true => alloc::vec![0],
             false => needed,
@@ -86,7 +86,7 @@ impl Table {
         let pages = self.groups_needed(groups, query).into_iter().map(|group| {
             let extent = self.extent(&groups[group]);
             match query.access {
-                AccessPattern::Row => extent.pages_per_row.min(extent.pages),
+                AccessPattern::PointLookup => extent.pages_per_row.min(extent.pages),
                 AccessPattern::Scan => extent.pages,
             }
         });
@@ -153,16 +153,16 @@ mod tests {
     fn query_reads_only_needed_groups() {
         let table = users();
         let groups = [alloc::vec![0, 1], alloc::vec![2, 3]];
-        let names = query(&[0, 1], AccessPattern::Row, 900_000);
+        let names = query(&[0, 1], AccessPattern::PointLookup, 900_000);
         assert_eq!(table.bytes_read(&table.unpartitioned(), &names), 5 * 8_192);
         assert_eq!(table.bytes_read(&groups, &names), 8_192);
-        let all = query(&[1, 3], AccessPattern::Row, 100_000);
+        let all = query(&[1, 3], AccessPattern::PointLookup, 100_000);
         assert_eq!(table.bytes_read(&groups, &all), 8_192 + 5 * 8_192);
         let scan = query(&[1], AccessPattern::Scan, 0);
         assert_eq!(table.bytes_read(&table.unpartitioned(), &scan), 5_000 * 8_192);
         assert_eq!(table.bytes_read(&groups, &scan), 9 * 8_192);
         // A key-only query reads the first group.
-        assert_eq!(table.groups_needed(&groups, &query(&[0], AccessPattern::Row, 0)), [0]);
+        assert_eq!(table.groups_needed(&groups, &query(&[0], AccessPattern::PointLookup, 0)), [0]);
         let mix = [names, all];
         assert_eq!(table.mean_bytes_read(&table.unpartitioned(), &mix), 5 * 8_192);
         assert_eq!(table.mean_bytes_read(&groups, &mix), (8_192 * 9 + 8_192 * 6) / 10);
@@ -172,12 +172,12 @@ mod tests {
     #[test]
     fn handles_extreme_sizes() {
         let mix = [query(&[7], AccessPattern::Scan, 1)];
-        let nothing = Table { columns: Vec::new(), rows: 0, page_bytes: 0, header_bytes: 0 };
+        let empty = Table { columns: Vec::new(), rows: 0, page_bytes: 0, header_bytes: 0 };
         assert_eq!(
-            (nothing.mean_bytes_read(&[], &mix), nothing.bytes_stored(&nothing.unpartitioned())),
+            (empty.mean_bytes_read(&[], &mix), empty.bytes_stored(&empty.unpartitioned())),
             (0, 0)
         );
-        assert_eq!(nothing.mean_bytes_read(&nothing.unpartitioned(), &[]), 0);
+        assert_eq!(empty.mean_bytes_read(&empty.unpartitioned(), &[]), 0);
         let huge = Table {
             columns: alloc::vec![u64::MAX; 3],
             rows: u64::MAX,
@@ -185,10 +185,10 @@ mod tests {
             header_bytes: u64::MAX,
         };
         assert_eq!(huge.bytes_stored(&huge.unpartitioned()), u64::MAX);
-        let thin = Table { page_bytes: 1, ..huge };
+        let tiny_pages = Table { page_bytes: 1, ..huge };
         assert_eq!(
-            thin.mean_bytes_read(
-                &thin.unpartitioned(),
+            tiny_pages.mean_bytes_read(
+                &tiny_pages.unpartitioned(),
                 &[query(&[1], AccessPattern::Scan, u32::MAX)]
             ),
             u64::MAX

@@ -7,7 +7,7 @@
 use super::keys::KeySet;
 use super::list::first_part;
 use super::ring::HashSpace;
-use super::{NO_OWNER, HashedKey, NodeSpec, Owners, Placement, Ring};
+use super::{HashedKey, NO_OWNER, NodeSpec, Owners, Placement, Ring};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
@@ -18,7 +18,7 @@ use shardlab_base::hash::HashFunction;
 struct Entry {
     tenant: Rc<[u8]>,
     node: NodeId,
-    keys: u32,
+    key_count: u32,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -41,37 +41,37 @@ impl Directory {
             let tenant = first_part(key);
             sizes.entry(HashFunction::Xxh3.hash_bytes(tenant)).or_insert((0, tenant)).0 += 1;
         }
-        let mut order: Vec<(u32, &[u8])> = sizes.into_values().collect();
-        order.sort_by(|one, two| (two.0, one.1).cmp(&(one.0, two.1)));
+        let mut by_size: Vec<(u32, &[u8])> = sizes.into_values().collect();
+        by_size.sort_by(|a, b| (b.0, a.1).cmp(&(a.0, b.1)));
         let mut loads = self.loads();
-        for (keys, tenant) in order {
+        for (key_count, tenant) in by_size {
             let Some(target) = least_loaded(&mut loads) else { return };
-            target.keys += u64::from(keys);
-            let entry = Entry { tenant: tenant.into(), node: target.node, keys };
+            target.keys += u64::from(key_count);
+            let entry = Entry { tenant: tenant.into(), node: target.node, key_count };
             self.entries.insert(HashFunction::Xxh3.hash_bytes(tenant), entry);
         }
     }
 
     pub fn assign(&mut self, tenant: &[u8], node: NodeId) {
-        let new = || Entry { tenant: tenant.into(), node, keys: 0 };
+        let new = || Entry { tenant: tenant.into(), node, key_count: 0 };
         self.entries.entry(HashFunction::Xxh3.hash_bytes(tenant)).or_insert_with(new).node = node;
     }
 
     /// The node of a tenant without an entry.
     fn fallback_owner(&self, hash: u64) -> Option<NodeId> {
-        let at = hash.checked_rem(self.nodes.len() as u64)?;
-        self.nodes.get(at as usize).map(|(node, _)| *node)
+        let index = hash.checked_rem(self.nodes.len() as u64)?;
+        self.nodes.get(index as usize).map(|(node, _)| *node)
     }
 
     fn load(&self, node: NodeId) -> u64 {
         let owned = self.entries.values().filter(|entry| entry.node == node);
-        owned.map(|entry| u64::from(entry.keys)).sum()
+        owned.map(|entry| u64::from(entry.key_count)).sum()
     }
 
     fn loads(&self) -> Vec<NodeLoad> {
         let mut keys: BTreeMap<NodeId, u64> = BTreeMap::new();
         for entry in self.entries.values() {
-            *keys.entry(entry.node).or_default() += u64::from(entry.keys);
+            *keys.entry(entry.node).or_default() += u64::from(entry.key_count);
         }
         let load = |(node, weight): &(NodeId, u32)| NodeLoad {
             node: *node,
@@ -87,8 +87,8 @@ impl Placement for Directory {
         let mut owners = Owners::NONE;
         let Some(first) = self.owner(hashed) else { return owners };
         let nodes: Vec<NodeId> = self.nodes.iter().map(|(node, _)| *node).collect();
-        let at = nodes.iter().position(|node| *node == first).unwrap_or(0);
-        owners.fill(&nodes, at, count.min(nodes.len()));
+        let index = nodes.iter().position(|node| *node == first).unwrap_or(0);
+        owners.fill(&nodes, index, count.min(nodes.len()));
         owners
     }
 
@@ -112,19 +112,16 @@ impl Placement for Directory {
         assignments: &mut Vec<NodeId>,
     ) {
         let entries = self.entries.iter().map(|(hash, entry)| (*hash, entry.node)).collect();
-        let entries = Ring::from_points(HashSpace::Wide(HashFunction::Xxh3), entries);
+        let entries = Ring::from_points(HashSpace::Hash64(HashFunction::Xxh3), entries);
         let node = |key| {
             let hash = HashFunction::Xxh3.hash_bytes(first_part(key));
-            entries
-                .node_at_point(hash)
-                .or_else(|| self.fallback_owner(hash))
-                .unwrap_or(NO_OWNER)
+            entries.node_at_point(hash).or_else(|| self.fallback_owner(hash)).unwrap_or(NO_OWNER)
         };
-        assignments.extend(range.map(|at| node(keys.key(at))));
+        assignments.extend(range.map(|index| node(keys.key(index))));
     }
 
-    fn share(&self, node: NodeId) -> u32 {
-        let total: u64 = self.entries.values().map(|entry| u64::from(entry.keys)).sum();
+    fn share_ppm(&self, node: NodeId) -> u32 {
+        let total: u64 = self.entries.values().map(|entry| u64::from(entry.key_count)).sum();
         (self.load(node) * 1_000_000 / total.max(1)) as u32
     }
 
@@ -137,32 +134,32 @@ impl Placement for Directory {
         self.nodes.push((spec.node, spec.weight.max(1)));
         self.nodes.sort();
         let mut weights: u64 = self.nodes.iter().map(|(_, weight)| u64::from(*weight)).sum();
-        let mut total: u64 = self.entries.values().map(|entry| u64::from(entry.keys)).sum();
+        let mut total: u64 = self.entries.values().map(|entry| u64::from(entry.key_count)).sum();
         // Take the largest tenants that fit from overloaded nodes.
-        let mut order: Vec<(u32, u64)> =
-            self.entries.iter().map(|(tenant, entry)| (entry.keys, *tenant)).collect();
-        order.sort_by(|one, two| two.cmp(one));
+        let mut by_size: Vec<(u32, u64)> =
+            self.entries.iter().map(|(tenant, entry)| (entry.key_count, *tenant)).collect();
+        by_size.sort_by(|a, b| b.cmp(a));
         let mut loads: BTreeMap<NodeId, u64> =
             self.loads().into_iter().map(|load| (load.node, load.keys)).collect();
         let mut owned = loads.get(&spec.node).copied().unwrap_or(0);
         // A tenant above the mean fills a node by itself. The other nodes share the rest.
-        let mut sharing = self.nodes.len() as u64;
-        for (keys, _) in &order {
-            if sharing <= 1 || u64::from(*keys) <= total / sharing {
+        let mut remaining_nodes = self.nodes.len() as u64;
+        for (keys, _) in &by_size {
+            if remaining_nodes <= 1 || u64::from(*keys) <= total / remaining_nodes {
                 break;
             }
             total -= u64::from(*keys);
-            weights -= weights / sharing;
-            sharing -= 1;
+            weights -= weights / remaining_nodes;
+            remaining_nodes -= 1;
         }
         let quota = total * u64::from(spec.weight.max(1)) / weights.max(1);
-        let mean = total / sharing.max(1);
-        for (keys, tenant) in order {
+        let mean = total / remaining_nodes.max(1);
+        for (keys, tenant) in by_size {
             let keys = u64::from(keys);
             let Some(entry) = self.entries.get_mut(&tenant) else { continue };
-            let donor = loads.get(&entry.node).copied().unwrap_or(0);
-            if entry.node != spec.node && owned + keys <= quota && donor > mean && keys > 0 {
-                loads.insert(entry.node, donor - keys);
+            let donor_load = loads.get(&entry.node).copied().unwrap_or(0);
+            if entry.node != spec.node && owned + keys <= quota && donor_load > mean && keys > 0 {
+                loads.insert(entry.node, donor_load - keys);
                 entry.node = spec.node;
                 owned += keys;
             }
@@ -175,7 +172,7 @@ impl Placement for Directory {
         for entry in self.entries.values_mut().filter(|entry| entry.node == node) {
             let Some(target) = least_loaded(&mut loads) else { break };
             entry.node = target.node;
-            target.keys += u64::from(entry.keys);
+            target.keys += u64::from(entry.key_count);
         }
         // Entries still point here only if the last node left.
         self.entries.retain(|_, entry| entry.node != node);
@@ -208,18 +205,18 @@ mod tests {
         (0..4).for_each(|number| directory.join(&spec(number)));
         directory.fit_to_keys(keys.iter().map(String::as_bytes));
         for node in 0..4 {
-            assert!((235_000..265_000).contains(&directory.share(NodeId(node))));
+            assert!((235_000..265_000).contains(&directory.share_ppm(NodeId(node))));
         }
         let owner =
             |directory: &Directory, key: &str| directory.owner(HashedKey::new(key.as_bytes()));
         let before = directory.clone();
         directory.assign(b"t3", NodeId(3));
-        let moved = |one: &Directory, two: &Directory| {
-            keys.iter().filter(|key| owner(one, key) != owner(two, key)).count()
+        let moved = |a: &Directory, b: &Directory| {
+            keys.iter().filter(|key| owner(a, key) != owner(b, key)).count()
         };
         assert!([0, 9].contains(&moved(&before, &directory)));
         directory.join(&spec(4));
-        assert!((120_000..=200_000).contains(&directory.share(NodeId(4))));
+        assert!((120_000..=200_000).contains(&directory.share_ppm(NodeId(4))));
         directory.leave(NodeId(0));
         assert!(keys.iter().all(|key| owner(&directory, key).is_some_and(|node| node.0 != 0)));
         (1..5).for_each(|node| directory.leave(NodeId(node)));

@@ -34,8 +34,8 @@ pub fn locate(map: &PlacementMap, key: HashedKey<'_>) -> u64 {
 pub fn ring_steps(position: u64, points: &[(u64, NodeId)]) -> Vec<(&'static str, String)> {
     let hash = ("hash", format!("{position:016x}"));
     let mut steps = Vec::from([hash, ("ring position", percent(position))]);
-    let at = points.partition_point(|(point, _)| *point < position);
-    if let Some((point, _)) = points.get(at).or(points.first()) {
+    let index = points.partition_point(|(point, _)| *point < position);
+    if let Some((point, _)) = points.get(index).or(points.first()) {
         steps.push(("next point", percent(*point)));
     }
     steps
@@ -69,11 +69,11 @@ pub fn lookup_steps(map: &PlacementMap, key: HashedKey<'_>) -> Vec<(&'static str
             steps.push(("table entry", format!("{} of {size}", key.position % size)));
         }
         PlacementMap::Range(range) => {
-            let at = range.find(key.key);
-            let start = range.partitions().get(at).map(|partition| &partition.start);
+            let index = range.find(key.key);
+            let start = range.partitions().get(index).map(|partition| &partition.start);
             let start = start.map_or_else(String::new, |s| String::from_utf8_lossy(s).into_owned());
-            let of = range.partitions().len();
-            steps.push(("range", format!("{} of {of}, from \"{start}\"", at + 1)));
+            let range_count = range.partitions().len();
+            steps.push(("range", format!("{} of {range_count}, from \"{start}\"", index + 1)));
         }
         PlacementMap::Layered(layered) => {
             let partition = layered.partition(key.key);

@@ -72,10 +72,10 @@ mod tests {
             }
             for key in 0..2_000 {
                 let hashed = HashedKey { position: mix(key), key: b"" };
-                let three = spread_replicas(&map, hashed, 3, (0..12).map(NodeId), domain_of);
+                let replicas = spread_replicas(&map, hashed, 3, (0..12).map(NodeId), domain_of);
                 let domains: Vec<FailureDomain> =
-                    three.as_slice().iter().map(|node| domain_of(*node)).collect();
-                assert_eq!(three.as_slice()[0], map.owner(hashed).expect("an owner"));
+                    replicas.as_slice().iter().map(|node| domain_of(*node)).collect();
+                assert_eq!(replicas.as_slice()[0], map.owner(hashed).expect("an owner"));
                 assert_ne!(domains[0].region, domains[1].region, "{strategy:?}");
                 assert!(domains[2] != domains[0] && domains[2] != domains[1], "{strategy:?}");
                 assert_eq!(

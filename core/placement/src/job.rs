@@ -25,9 +25,14 @@ pub struct PlacementJob {
 #[derive(Clone, Debug)]
 enum Stage {
     /// `nodes` holds (name, weight) pairs; `next` is the index of the next node to join.
-    JoinNodes(Rc<[(Rc<str>, u32)]>, usize),
+    JoinNodes {
+        nodes: Rc<[(Rc<str>, u32)]>,
+        next: usize,
+    },
     /// After an `initial` build, the strategy is also fitted to the keys.
-    BuildTable(bool),
+    BuildTable {
+        initial: bool,
+    },
     LookUpKeys,
     /// Owners of duplicated keys assigned so far.
     AssignBounded(Vec<Option<NodeId>>),
@@ -39,7 +44,7 @@ impl PlacementJob {
     /// `nodes` holds names and weights in hundredths.
     #[must_use]
     pub fn initial(strategy: &Strategy, nodes: &[(Rc<str>, u32)], keys: &Rc<KeySet>) -> Self {
-        let stage = Stage::JoinNodes(nodes.into(), 0);
+        let stage = Stage::JoinNodes { nodes: nodes.into(), next: 0 };
         Self {
             map: PlacementMap::new(strategy),
             keys: keys.clone(),
@@ -55,7 +60,7 @@ impl PlacementJob {
             PlacementMap::Bounded(bounded) => {
                 (assignments.to_vec(), Stage::Rebalance(bounded.begin_rebalance(assignments)))
             }
-            _ => (Vec::new(), Stage::BuildTable(false)),
+            _ => (Vec::new(), Stage::BuildTable { initial: false }),
         };
         Self { map, keys: keys.clone(), assignments, stage }
     }
@@ -64,7 +69,7 @@ impl PlacementJob {
     #[must_use]
     pub fn progress(&self) -> (usize, usize) {
         let done = match &self.stage {
-            Stage::JoinNodes(..) | Stage::BuildTable(_) => 0,
+            Stage::JoinNodes { .. } | Stage::BuildTable { .. } => 0,
             Stage::Rebalance(progress) => progress.processed(),
             Stage::LookUpKeys | Stage::AssignBounded(_) | Stage::Done => self.assignments.len(),
         };
@@ -75,18 +80,18 @@ impl PlacementJob {
     pub fn step(&mut self, budget: &mut u64) -> bool {
         while *budget > 0 {
             match &mut self.stage {
-                Stage::JoinNodes(nodes, next) => {
+                Stage::JoinNodes { nodes, next } => {
                     let cost = join_next(&mut self.map, nodes, next);
                     *budget = budget.saturating_sub(cost);
                     if *next == nodes.len() {
-                        self.stage = Stage::BuildTable(true);
+                        self.stage = Stage::BuildTable { initial: true };
                     }
                 }
-                Stage::BuildTable(first) => {
+                Stage::BuildTable { initial } => {
                     if !self.map.advance(budget) {
                         return false;
                     }
-                    if *first && self.map.needs_key_sample() {
+                    if *initial && self.map.needs_key_sample() {
                         self.map.fit_to_keys(self.keys.iter());
                         *budget = budget.saturating_sub(FIT_COST_PER_KEY * self.keys.len() as u64);
                     }
@@ -139,16 +144,19 @@ impl PlacementJob {
         else {
             return;
         };
-        let mut rows = KeyGroups::new(&self.keys, group_owners);
+        let mut groups = KeyGroups::new(&self.keys, group_owners);
         let (positions, total) = (self.keys.positions(), self.keys.len());
         let bound = bounded.bound(total as u32);
         while self.assignments.len() < total && *budget > 0 {
-            let (before, from) = (bounded.steps(), self.assignments.len());
-            let next = &positions[from..total.min(from + MIN_BATCH as usize)];
-            let place =
-                |at: &u64| bounded.assign_row(*at, bound, &mut rows).unwrap_or(NO_OWNER);
-            self.assignments.extend(next.iter().map(place));
-            *budget = budget.saturating_sub(ASSIGN_COST * next.len() as u64 + bounded.steps() - before);
+            let (skipped_before, from) = (bounded.skipped_points(), self.assignments.len());
+            let batch = &positions[from..total.min(from + MIN_BATCH as usize)];
+            let place = |position: &u64| {
+                bounded.assign_row(*position, bound, &mut groups).unwrap_or(NO_OWNER)
+            };
+            self.assignments.extend(batch.iter().map(place));
+            *budget = budget.saturating_sub(
+                ASSIGN_COST * batch.len() as u64 + bounded.skipped_points() - skipped_before,
+            );
         }
         if self.assignments.len() == total {
             self.stage = Stage::Done;
@@ -186,9 +194,9 @@ pub struct PlacementInput {
 
 /// Joins the next node, or all of them if the strategy prefers a batch. Returns the cost.
 fn join_next(map: &mut PlacementMap, nodes: &[(Rc<str>, u32)], next: &mut usize) -> u64 {
-    let spec = |number: usize| {
-        let (name, weight) = &nodes[number];
-        NodeSpec { node: NodeId(number as u32), name, weight: *weight }
+    let spec = |index: usize| {
+        let (name, weight) = &nodes[index];
+        NodeSpec { node: NodeId(index as u32), name, weight: *weight }
     };
     let (from, to) = match map.prefers_batch_join(nodes.len()) {
         true => (0, nodes.len()),

@@ -57,7 +57,7 @@ impl Placement for Jump {
         self.nodes.get(jump(hashed.position, self.nodes.len() as u32) as usize).copied()
     }
 
-    fn share(&self, node: NodeId) -> u32 {
+    fn share_ppm(&self, node: NodeId) -> u32 {
         if self.nodes.contains(&node) { 1_000_000 / self.nodes.len() as u32 } else { 0 }
     }
 
@@ -83,7 +83,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_published_keys_land_in_their_buckets() {
+    fn matches_reference_vectors() {
         let found: Vec<u32> = (1..=5).map(|key| jump(key, 100)).collect();
         assert_eq!(found, [55, 62, 8, 45, 59]);
         assert_eq!(jump(7, 0), 0);

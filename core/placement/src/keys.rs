@@ -69,17 +69,16 @@ impl KeySetBuilder {
         let mut set = self.set;
         let step = set.len().div_ceil(SAMPLE_SIZE).max(1);
         let mut sorted_sample: Vec<u32> = (0..set.len() as u32).step_by(step).collect();
-        sorted_sample
-            .sort_unstable_by(|one, two| set.key(*one as usize).cmp(set.key(*two as usize)));
+        sorted_sample.sort_unstable_by(|a, b| set.key(*a as usize).cmp(set.key(*b as usize)));
         set.sorted_sample = sorted_sample;
         // Equal keys have equal hashes.
         let mut positions = set.positions.clone();
         positions.sort_unstable();
-        for same in positions.chunk_by(|one, other| one == other) {
+        for duplicates in positions.chunk_by(|a, b| a == b) {
             set.distinct += 1;
-            set.max_frequency = set.max_frequency.max(same.len() as u64);
-            if same.len() > 1 {
-                set.repeated.push((same[0], same.len() as u32));
+            set.max_frequency = set.max_frequency.max(duplicates.len() as u64);
+            if duplicates.len() > 1 {
+                set.repeated.push((duplicates[0], duplicates.len() as u32));
             }
         }
         set

@@ -16,16 +16,16 @@ use shardlab_base::hash::tagged;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum PartitionMethod {
     /// One partition per value, plus a default partition.
-    Values(Rc<[Rc<str>]>),
+    List(Rc<[Rc<str>]>),
     /// Range partitions with these lower bounds, plus one below the first.
-    From(Rc<[Rc<str>]>),
+    Range(Rc<[Rc<str>]>),
     /// Number of hash partitions.
     Hash(u32),
 }
 
 tagged!(PartitionMethod {
-    0 Values(values),
-    1 From(bounds),
+    0 List(values),
+    1 Range(bounds),
     2 Hash(count),
 });
 
@@ -42,7 +42,7 @@ impl PartitionLevel {
     #[must_use]
     pub fn len(&self) -> u32 {
         match &self.method {
-            PartitionMethod::Values(values) | PartitionMethod::From(values) => {
+            PartitionMethod::List(values) | PartitionMethod::Range(values) => {
                 values.len() as u32 + 1
             }
             PartitionMethod::Hash(count) => (*count).max(1),
@@ -58,11 +58,11 @@ impl PartitionLevel {
     #[must_use]
     pub fn find(&self, value: &[u8]) -> u32 {
         match &self.method {
-            PartitionMethod::Values(values) => {
-                let at = values.iter().position(|known| known.as_bytes() == value);
-                at.unwrap_or(values.len()) as u32
+            PartitionMethod::List(values) => {
+                let index = values.iter().position(|listed| listed.as_bytes() == value);
+                index.unwrap_or(values.len()) as u32
             }
-            PartitionMethod::From(values) => {
+            PartitionMethod::Range(values) => {
                 values.partition_point(|from| from.as_bytes() <= value) as u32
             }
             PartitionMethod::Hash(count) => {
@@ -117,21 +117,23 @@ impl Layered {
     pub fn nodes_in_range(&self, from: &[u8], to: &[u8]) -> usize {
         let common_prefix = from.split(|byte| *byte == b':').zip(to.split(|byte| *byte == b':'));
         let common_prefix = common_prefix.take_while(|(from, to)| from == to).count();
-        let known = |level: &PartitionLevel| {
+        let fixed_partition = |level: &PartitionLevel| {
             let part = level.part.filter(|part| (*part as usize) < common_prefix)?;
             Some(level.find(super::list::part(from, part as usize)) as usize)
         };
-        let known: Vec<Option<usize>> = self.levels.iter().map(known).collect();
+        let fixed_partitions: Vec<Option<usize>> =
+            self.levels.iter().map(fixed_partition).collect();
         let may_match = |partition: &usize| {
             let mut number = *partition;
-            self.levels.iter().zip(&known).rev().all(|(level, fixed)| {
-                let at = number % level.len() as usize;
+            self.levels.iter().zip(&fixed_partitions).rev().all(|(level, fixed)| {
+                let index = number % level.len() as usize;
                 number /= level.len() as usize;
-                fixed.is_none_or(|fixed| fixed == at)
+                fixed.is_none_or(|fixed| fixed == index)
             })
         };
         let partition_owners = self.table.partitions();
-        let nodes = (0..partition_owners.len()).filter(may_match).map(|at| partition_owners[at]);
+        let nodes =
+            (0..partition_owners.len()).filter(may_match).map(|index| partition_owners[index]);
         nodes.collect::<BTreeSet<NodeId>>().len()
     }
 
@@ -153,18 +155,18 @@ impl Placement for Layered {
         true
     }
 
-    fn share(&self, node: NodeId) -> u32 {
-        self.table.share(node)
+    fn share_ppm(&self, node: NodeId) -> u32 {
+        self.table.share_ppm(node)
     }
 
     fn memory_bytes(&self) -> u64 {
-        let names = self.levels.iter().map(|level| match &level.method {
-            PartitionMethod::Values(values) | PartitionMethod::From(values) => {
+        let level_bytes = self.levels.iter().map(|level| match &level.method {
+            PartitionMethod::List(values) | PartitionMethod::Range(values) => {
                 values.iter().map(|v| v.len() as u64).sum()
             }
             PartitionMethod::Hash(_) => 4,
         });
-        self.table.memory_bytes() + names.sum::<u64>()
+        self.table.memory_bytes() + level_bytes.sum::<u64>()
     }
 
     fn join(&mut self, spec: &NodeSpec<'_>) {

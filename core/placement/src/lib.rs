@@ -152,7 +152,7 @@ pub trait Placement {
 
     /// The node's share of the hash space, in parts per million. Strategies that do not hash report
     /// its share of the keys or listed values.
-    fn share(&self, node: NodeId) -> u32;
+    fn share_ppm(&self, node: NodeId) -> u32;
 
     /// Size of the routing state.
     fn memory_bytes(&self) -> u64;

@@ -2,7 +2,7 @@
 //!
 //! Suits data residency and locality, but does not balance load.
 
-use super::{NO_OWNER, HashedKey, NodeSpec, Owners, Placement};
+use super::{HashedKey, NO_OWNER, NodeSpec, Owners, Placement};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
@@ -71,7 +71,7 @@ impl Placement for List {
         true
     }
 
-    fn share(&self, node: NodeId) -> u32 {
+    fn share_ppm(&self, node: NodeId) -> u32 {
         let owned = self.values.iter().filter(|(_, owner)| *owner == node).count() as u64;
         (owned * 1_000_000 / self.values.len().max(1) as u64) as u32
     }

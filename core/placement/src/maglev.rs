@@ -30,7 +30,7 @@ const BITMAP_THRESHOLD: u32 = 1 << 18;
 struct TableBuilder {
     table: Vec<u32>,
     /// Occupancy bitmap, which stays in cache when the table does not. Empty for small tables.
-    taken: Vec<u64>,
+    occupied: Vec<u64>,
     skips: Vec<u32>,
     weights: Vec<u32>,
     max_weight: u32,
@@ -50,7 +50,7 @@ impl TableBuilder {
         let empty = permutations.is_empty() || max_weight == 0;
         Self {
             table: alloc::vec![FREE; size as usize],
-            taken: alloc::vec![0; if size > BITMAP_THRESHOLD { (size as usize).div_ceil(64) } else { 0 }],
+            occupied: alloc::vec![0; if size > BITMAP_THRESHOLD { (size as usize).div_ceil(64) } else { 0 }],
             skips: permutations.iter().map(|(_, skip)| *skip).collect(),
             weights: weights.to_vec(),
             max_weight,
@@ -64,22 +64,22 @@ impl TableBuilder {
 
     /// Spends one unit of `work` per turn or probe. Returns true when the table is full.
     fn step(&mut self, work: &mut u64) -> bool {
-        match self.taken.is_empty() {
+        match self.occupied.is_empty() {
             true => self.fill_slots::<false>(work),
             false => self.fill_slots::<true>(work),
         }
     }
 
     /// `USE_BITMAP` selects the bitmap. Loop state is copied to locals to keep it in registers.
-    fn fill_slots<const BITS: bool>(&mut self, work: &mut u64) -> bool {
-        let Self { table, taken, skips, weights, next, credit, .. } = self;
+    fn fill_slots<const USE_BITMAP: bool>(&mut self, work: &mut u64) -> bool {
+        let Self { table, occupied, skips, weights, next, credit, .. } = self;
         let (size, max_weight, equal_weights) =
             (table.len() as u32, self.max_weight, self.equal_weights);
-        let (mut turn, mut free_slots, mut budget) = (self.node, self.free_slots, *work);
+        let (mut next_node, mut free_slots, mut budget) = (self.node, self.free_slots, *work);
         while free_slots > 0 && budget > 0 {
             budget -= 1;
-            let node = turn;
-            turn = if node + 1 == skips.len() { 0 } else { node + 1 };
+            let node = next_node;
+            next_node = if node + 1 == skips.len() { 0 } else { node + 1 };
             if !equal_weights {
                 credit[node] += weights.get(node).copied().unwrap_or(max_weight);
                 if credit[node] < max_weight {
@@ -87,28 +87,28 @@ impl TableBuilder {
                 }
                 credit[node] -= max_weight;
             }
-            let (skip, mut at, mut probes) = (skips[node], next[node], 0);
-            while if BITS {
-                taken[at as usize / 64] >> (at % 64) & 1 == 1
+            let (skip, mut slot, mut probes) = (skips[node], next[node], 0);
+            while if USE_BITMAP {
+                occupied[slot as usize / 64] >> (slot % 64) & 1 == 1
             } else {
-                table[at as usize] != FREE
+                table[slot as usize] != FREE
             } {
                 probes += 1;
-                at += skip;
-                if at >= size {
-                    at -= size;
+                slot += skip;
+                if slot >= size {
+                    slot -= size;
                 }
             }
             budget = budget.saturating_sub(probes);
-            if BITS {
-                taken[at as usize / 64] |= 1 << (at % 64);
+            if USE_BITMAP {
+                occupied[slot as usize / 64] |= 1 << (slot % 64);
             }
-            table[at as usize] = node as u32;
-            at += skip;
-            next[node] = if at >= size { at - size } else { at };
+            table[slot as usize] = node as u32;
+            slot += skip;
+            next[node] = if slot >= size { slot - size } else { slot };
             free_slots -= 1;
         }
-        (self.node, self.free_slots, *work) = (turn, free_slots, budget);
+        (self.node, self.free_slots, *work) = (next_node, free_slots, budget);
         free_slots == 0
     }
 }
@@ -182,17 +182,17 @@ impl Maglev {
     }
 
     fn begin_rebuild(&mut self) {
-        self.nodes.sort_by(|one, two| one.1.cmp(&two.1));
+        self.nodes.sort_by(|a, b| a.1.cmp(&b.1));
         let permutations: Vec<(u32, u32)> = self
             .nodes
             .iter()
             .map(|(_, name, _)| {
-                let (one, two) = (
+                let (offset_hash, skip_hash) = (
                     HashFunction::Xxh3.hash_bytes(name.as_bytes()),
                     HashFunction::Fnv1a.hash_bytes(name.as_bytes()),
                 );
                 let size = u64::from(self.size);
-                ((one % size) as u32, (two % (size - 1) + 1) as u32)
+                ((offset_hash % size) as u32, (skip_hash % (size - 1) + 1) as u32)
             })
             .collect();
         let weights: Vec<u32> = self.nodes.iter().map(|(.., weight)| *weight).collect();
@@ -219,7 +219,7 @@ impl Placement for Maglev {
         self.table.get((key.position % u64::from(self.size)) as usize).copied()
     }
 
-    fn share(&self, node: NodeId) -> u32 {
+    fn share_ppm(&self, node: NodeId) -> u32 {
         let slots = self.table.iter().filter(|owner| **owner == node).count() as u64;
         (slots * 1_000_000 / u64::from(self.size)) as u32
     }
@@ -257,21 +257,21 @@ mod tests {
         let names: Vec<String> = (1..60).map(|number| alloc::format!("n{number}")).collect();
         let specs: Vec<NodeSpec<'_>> = (0..)
             .zip(&names)
-            .map(|(at, name)| NodeSpec { node: NodeId(at), name, weight: 100 + at % 3 })
+            .map(|(index, name)| NodeSpec { node: NodeId(index), name, weight: 100 + index % 3 })
             .collect();
-        let (mut whole, mut parts) = (Maglev::new(5_000), Maglev::new(5_000));
-        whole.join_all(&specs);
-        parts.join_deferred(&specs);
+        let (mut full, mut incremental) = (Maglev::new(5_000), Maglev::new(5_000));
+        full.join_all(&specs);
+        incremental.join_deferred(&specs);
         let mut steps = 0;
-        while !parts.advance(&mut 1_000) {
-            assert!(parts.table().is_empty());
+        while !incremental.advance(&mut 1_000) {
+            assert!(incremental.table().is_empty());
             steps += 1;
         }
-        assert!(steps > 5 && parts == whole);
-        whole.leave(NodeId(3));
-        parts.leave_deferred(NodeId(3));
-        while !parts.advance(&mut 1_000) {}
-        assert_eq!(parts, whole);
+        assert!(steps > 5 && incremental == full);
+        full.leave(NodeId(3));
+        incremental.leave_deferred(NodeId(3));
+        while !incremental.advance(&mut 1_000) {}
+        assert_eq!(incremental, full);
     }
 
     #[test]
@@ -283,8 +283,8 @@ mod tests {
             assert!((655..=656).contains(&slots), "{node}: {slots}");
         }
         let table = populate(65_537, &permutations[..2], &[100, 50]);
-        let light = table.iter().filter(|owner| **owner == 1).count();
-        assert!(light.abs_diff(65_537 / 3) < 3, "{light}");
+        let half_weight_slots = table.iter().filter(|owner| **owner == 1).count();
+        assert!(half_weight_slots.abs_diff(65_537 / 3) < 3, "{half_weight_slots}");
         assert!(populate(7, &[], &[]).iter().all(|owner| *owner == FREE));
         assert_eq!(next_prime(65_536), 65_537);
     }

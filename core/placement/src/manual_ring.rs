@@ -17,7 +17,7 @@ pub struct ManualRing {
 impl ManualRing {
     #[must_use]
     pub fn new(points: &Rc<[(Rc<str>, u64)]>) -> Self {
-        let ring = Ring::from_points(HashSpace::Wide(HashFunction::Xxh3), Vec::new());
+        let ring = Ring::from_points(HashSpace::Hash64(HashFunction::Xxh3), Vec::new());
         Self { points: points.clone(), ring }
     }
 
@@ -40,8 +40,8 @@ impl Placement for ManualRing {
         self.ring.needs_key_bytes()
     }
 
-    fn share(&self, node: NodeId) -> u32 {
-        self.ring.share(node)
+    fn share_ppm(&self, node: NodeId) -> u32 {
+        self.ring.share_ppm(node)
     }
 
     fn memory_bytes(&self) -> u64 {
@@ -53,7 +53,7 @@ impl Placement for ManualRing {
         points.retain(|(_, node)| *node != spec.node);
         let configured = self.points.iter().filter(|(name, _)| **name == *spec.name);
         let before = points.len();
-        points.extend(configured.map(|(_, at)| (*at, spec.node)));
+        points.extend(configured.map(|(_, position)| (*position, spec.node)));
         if points.len() == before {
             // No configured point: hash the name.
             points.push((HashFunction::Xxh3.hash_bytes(spec.name.as_bytes()), spec.node));

@@ -3,7 +3,7 @@
 use super::keys::KeySet;
 use super::layered::Layered;
 use super::preset::PresetRing;
-use super::ring::{HashSpace, shares};
+use super::ring::{HashSpace, shares_ppm};
 use super::strategy::{CHANGE_OVERHEAD, LOOP_OVERHEAD, REHASH_LOOKUP, TABLE_LOOKUP};
 use super::{
     Anchor, Bounded, Directory, HashedKey, Jump, List, Maglev, ManualRing, Modulo, MultiProbe,
@@ -39,25 +39,24 @@ impl PlacementMap {
         match strategy {
             Strategy::Modulo => Self::Modulo(Modulo::default()),
             Strategy::Ring {
-                space: circle @ (HashSpace::Ketama | HashSpace::Cassandra | HashSpace::Random),
+                space:
+                    space @ (HashSpace::Ketama | HashSpace::Cassandra | HashSpace::CassandraRandom),
                 ..
-            } => Self::Preset(PresetRing::new(*circle)),
-            Strategy::Ring { vnodes, space: circle } => {
-                Self::Ring(Ring::in_space(*circle, *vnodes))
-            }
+            } => Self::Preset(PresetRing::new(*space)),
+            Strategy::Ring { vnodes, space } => Self::Ring(Ring::in_space(*space, *vnodes)),
             Strategy::ManualRing { points } => Self::ManualRing(ManualRing::new(points)),
             Strategy::Rendezvous => Self::Rendezvous(Rendezvous::default()),
-            Strategy::Skeleton { fanout: fan } => Self::Skeleton(Skeleton::new(*fan)),
+            Strategy::Skeleton { fanout } => Self::Skeleton(Skeleton::new(*fanout)),
             Strategy::Jump => Self::Jump(Jump::default()),
             Strategy::Maglev { size } => Self::Maglev(Maglev::new(*size)),
             Strategy::MultiProbe { probes } => Self::MultiProbe(MultiProbe::new(*probes)),
-            Strategy::Bounded { vnodes, slack_percent: over } => {
-                Self::Bounded(Bounded::new(*vnodes, *over))
+            Strategy::Bounded { vnodes, slack_percent } => {
+                Self::Bounded(Bounded::new(*vnodes, *slack_percent))
             }
             Strategy::Anchor { capacity } => Self::Anchor(Anchor::new(*capacity)),
-            Strategy::Slots { count, slotting } => Self::Slots(Slots::new(*count, *slotting)),
-            Strategy::Range { splits, ranges_per_node: each, .. } => {
-                Self::Range(Range::new(splits, *each))
+            Strategy::Slots { count, slot_hash } => Self::Slots(Slots::new(*count, *slot_hash)),
+            Strategy::Range { splits, ranges_per_node, .. } => {
+                Self::Range(Range::new(splits, *ranges_per_node))
             }
             Strategy::List { values } => Self::List(List::new(values)),
             Strategy::Layered { levels } => Self::Layered(Layered::new(levels)),
@@ -83,7 +82,7 @@ impl PlacementMap {
     #[must_use]
     pub fn prefers_batch_join(&self, count: usize) -> bool {
         match self {
-            Self::Ring(ring) => ring.is_small_with(count),
+            Self::Ring(ring) => ring.builds_within_frame(count),
             _ => matches!(self, Self::Maglev(_) | Self::Preset(_)),
         }
     }
@@ -130,12 +129,13 @@ impl PlacementMap {
     /// Approximate cost of a join or leave, excluding deferred rebuilds.
     #[must_use]
     pub fn change_cost(&self) -> u64 {
-        CHANGE_OVERHEAD + match self {
-            Self::Maglev(_) => 0,
-            Self::Layered(_) | Self::Slots(_) => 2 * self.partition_owners().len() as u64,
-            Self::Directory(_) => self.memory_bytes(),
-            _ => self.points().len() as u64,
-        }
+        CHANGE_OVERHEAD
+            + match self {
+                Self::Maglev(_) => 0,
+                Self::Layered(_) | Self::Slots(_) => 2 * self.partition_owners().len() as u64,
+                Self::Directory(_) => self.memory_bytes(),
+                _ => self.points().len() as u64,
+            }
     }
 
     /// Lets data-dependent strategies choose split points or assign tenants.
@@ -192,10 +192,10 @@ impl PlacementMap {
 
     /// Each node's share of the hash space, in millionths.
     #[must_use]
-    pub fn shares(&self, nodes: &[NodeId]) -> Vec<u32> {
+    pub fn shares_ppm(&self, nodes: &[NodeId]) -> Vec<u32> {
         // Tables can have millions of slots, so count in one pass.
         let width = nodes.iter().map(|node| node.index() + 1).max().unwrap_or(0);
-        let counted = |owners: &mut dyn Iterator<Item = NodeId>| -> Vec<u32> {
+        let shares_by_count = |owners: &mut dyn Iterator<Item = NodeId>| -> Vec<u32> {
             let mut counts = alloc::vec![0_u64; width];
             let mut total = 0;
             for owner in owners {
@@ -208,12 +208,12 @@ impl PlacementMap {
             nodes.iter().map(|node| (count(node) * 1_000_000 / total.max(1)) as u32).collect()
         };
         match self {
-            Self::MultiProbe(probe) => counted(&mut probe.sample()),
-            _ if !self.points().is_empty() => shares(self.points(), nodes),
+            Self::MultiProbe(probe) => shares_by_count(&mut probe.sample()),
+            _ if !self.points().is_empty() => shares_ppm(self.points(), nodes),
             _ if !self.partition_owners().is_empty() => {
-                counted(&mut self.partition_owners().iter().copied())
+                shares_by_count(&mut self.partition_owners().iter().copied())
             }
-            _ => nodes.iter().map(|node| self.share(*node)).collect(),
+            _ => nodes.iter().map(|node| self.share_ppm(*node)).collect(),
         }
     }
 
@@ -233,7 +233,7 @@ impl PlacementMap {
             Self::Bounded(bounded) => Some(bounded.ring()),
             _ => None,
         };
-        let (at, points) = match (self, ring) {
+        let (position, points) = match (self, ring) {
             (Self::MultiProbe(probe), _) => (probe.best_probe(key.position), probe.points()),
             (_, Some(ring)) => (ring.space().position(key), ring.points()),
             (_, None) => {
@@ -246,7 +246,7 @@ impl PlacementMap {
                 return order;
             }
         };
-        let from = points.partition_point(|(point, _)| *point < at);
+        let from = points.partition_point(|(point, _)| *point < position);
         // Stop once every node is listed.
         let total = ring.map_or(usize::MAX, Ring::node_count);
         let mut order = Vec::new();
@@ -322,8 +322,8 @@ impl Placement for PlacementMap {
         self.inner().place_keys(keys, range, assignments);
     }
 
-    fn share(&self, node: NodeId) -> u32 {
-        self.inner().share(node)
+    fn share_ppm(&self, node: NodeId) -> u32 {
+        self.inner().share_ppm(node)
     }
 
     fn memory_bytes(&self) -> u64 {

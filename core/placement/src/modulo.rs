@@ -22,11 +22,11 @@ impl Placement for Modulo {
     }
 
     fn owner(&self, key: HashedKey<'_>) -> Option<NodeId> {
-        let at = key.position.checked_rem(self.nodes.len() as u64)?;
-        self.nodes.get(at as usize).copied()
+        let index = key.position.checked_rem(self.nodes.len() as u64)?;
+        self.nodes.get(index as usize).copied()
     }
 
-    fn share(&self, node: NodeId) -> u32 {
+    fn share_ppm(&self, node: NodeId) -> u32 {
         if self.nodes.contains(&node) { 1_000_000 / self.nodes.len() as u32 } else { 0 }
     }
 
@@ -36,8 +36,8 @@ impl Placement for Modulo {
 
     fn join(&mut self, spec: &NodeSpec<'_>) {
         // Sorted, so that owners do not depend on join order.
-        if let Err(at) = self.nodes.binary_search(&spec.node) {
-            self.nodes.insert(at, spec.node);
+        if let Err(index) = self.nodes.binary_search(&spec.node) {
+            self.nodes.insert(index, spec.node);
         }
     }
 

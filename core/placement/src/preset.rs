@@ -21,8 +21,8 @@ pub fn ketama_points(servers: &[(&str, u64)]) -> Vec<(u32, usize)> {
         let digests = (f64::from(share) * 40.0 * servers.len() as f64) as f32 as u32;
         for digest in 0..digests {
             let bytes = md5(format!("{address}-{digest}").as_bytes());
-            for four in bytes.chunks_exact(4) {
-                points.push((u32::from_le_bytes([four[0], four[1], four[2], four[3]]), number));
+            for chunk in bytes.chunks_exact(4) {
+                points.push((u32::from_le_bytes([chunk[0], chunk[1], chunk[2], chunk[3]]), number));
             }
         }
     }
@@ -52,12 +52,12 @@ impl PresetRing {
     pub fn join_all(&mut self, specs: &[NodeSpec<'_>]) {
         self.nodes = specs.iter().map(|spec| (spec.node, spec.name.into(), spec.weight)).collect();
         let count = specs.len().max(1) as u128;
-        let even = (0..)
+        let evenly_spaced = (0..)
             .zip(specs)
             .map(|(number, spec): (u128, _)| (((number << 64) / count) as u64, spec.node));
         self.ring = match self.ring.space() {
             HashSpace::Ketama => self.ketama(),
-            space => Ring::from_points(space, even.collect()),
+            space => Ring::from_points(space, evenly_spaced.collect()),
         };
     }
 
@@ -71,7 +71,7 @@ impl PresetRing {
         let nodes = &self.nodes;
         Ring::from_points(
             HashSpace::Ketama,
-            points.map(|(point, at)| (u64::from(point) << 32, nodes[at].0)).collect(),
+            points.map(|(point, server)| (u64::from(point) << 32, nodes[server].0)).collect(),
         )
     }
 }
@@ -89,8 +89,8 @@ impl Placement for PresetRing {
         self.ring.needs_key_bytes()
     }
 
-    fn share(&self, node: NodeId) -> u32 {
-        self.ring.share(node)
+    fn share_ppm(&self, node: NodeId) -> u32 {
+        self.ring.share_ppm(node)
     }
 
     fn memory_bytes(&self) -> u64 {
@@ -99,7 +99,7 @@ impl Placement for PresetRing {
 
     fn join(&mut self, spec: &NodeSpec<'_>) {
         let existing = self.nodes.iter_mut().find(|(node, ..)| *node == spec.node);
-        let new = existing.is_none();
+        let is_new = existing.is_none();
         match existing {
             Some(existing) => existing.2 = spec.weight,
             None => self.nodes.push((spec.node, spec.name.into(), spec.weight)),
@@ -107,22 +107,26 @@ impl Placement for PresetRing {
         match self.ring.space() {
             HashSpace::Ketama => self.ring = self.ketama(),
             // Tokens ignore weight changes.
-            _ if !new => {}
+            _ if !is_new => {}
             space => {
                 // A new token bisects the widest arc.
                 let mut points = self.ring.points().to_vec();
-                let mut before = points.last().map_or(0, |(last, _)| *last);
+                let mut previous = points.last().map_or(0, |(last, _)| *last);
                 // (length, midpoint)
                 let mut widest = (0, 0);
                 for (point, _) in &points {
-                    let arc = point.wrapping_sub(before);
+                    let arc = point.wrapping_sub(previous);
                     if arc > widest.0 || points.len() == 1 {
                         widest = (
                             arc,
-                            before.wrapping_add(if points.len() == 1 { 1 << 63 } else { arc / 2 }),
+                            previous.wrapping_add(if points.len() == 1 {
+                                1 << 63
+                            } else {
+                                arc / 2
+                            }),
                         );
                     }
-                    before = *point;
+                    previous = *point;
                 }
                 points.push((widest.1, spec.node));
                 self.ring = Ring::from_points(space, points);
@@ -160,10 +164,10 @@ mod tests {
             .map(|(number, name)| NodeSpec { node: NodeId(number), name, weight: 100 })
             .collect();
         ring.join_all(&specs);
-        assert!((0..4).all(|node| ring.share(NodeId(node)) == 250_000));
+        assert!((0..4).all(|node| ring.share_ppm(NodeId(node)) == 250_000));
         ring.join(&NodeSpec { node: NodeId(9), name: "n5", weight: 100 });
-        assert_eq!(ring.share(NodeId(9)), 125_000);
+        assert_eq!(ring.share_ppm(NodeId(9)), 125_000);
         ring.leave(NodeId(9));
-        assert!((0..4).all(|node| ring.share(NodeId(node)) == 250_000));
+        assert!((0..4).all(|node| ring.share_ppm(NodeId(node)) == 250_000));
     }
 }

@@ -66,7 +66,7 @@ impl Placement for MultiProbe {
     }
 
     /// Estimated by sampling.
-    fn share(&self, node: NodeId) -> u32 {
+    fn share_ppm(&self, node: NodeId) -> u32 {
         let hits = self.sample().filter(|owner| *owner == node).count() as u64;
         (hits * 1_000_000 / SHARE_SAMPLES) as u32
     }

@@ -55,17 +55,17 @@ pub fn prune(levels: &[PartitionLevel], conditions: &[Condition]) -> PruningPlan
     let product =
         |count: &dyn Fn(&PrunedLevel) -> u32| levels.iter().map(count).fold(1, u32::saturating_mul);
     let (touched, total) =
-        (product(&|left| left.remaining.len() as u32), product(&|left| left.total));
+        (product(&|level| level.remaining.len() as u32), product(&|level| level.total));
     PruningPlan { levels, touched, total }
 }
 
 fn prune_level(level: &PartitionLevel, conditions: &[Condition]) -> PrunedLevel {
     let mut remaining: Vec<u32> = (0..level.len()).collect();
     let mut reason = String::from("no predicate on this column");
-    let tests = conditions.iter().filter(|condition| condition.column == level.column);
-    for Condition { predicate, .. } in tests {
+    let applicable = conditions.iter().filter(|condition| condition.column == level.column);
+    for Condition { predicate, .. } in applicable {
         let before = remaining.len();
-        remaining.retain(|number| may_match(level, *number, predicate));
+        remaining.retain(|partition| may_match(level, *partition, predicate));
         reason = match (&level.method, remaining.len() < before) {
             (_, true) => String::from("only these can match"),
             (PartitionMethod::Hash(_), false) => {
@@ -74,24 +74,26 @@ fn prune_level(level: &PartitionLevel, conditions: &[Condition]) -> PrunedLevel 
             (_, false) => String::from("the predicate excludes no partition"),
         };
     }
-    let remaining =
-        remaining.into_iter().map(|number| (number, partition_name(level, number))).collect();
+    let remaining = remaining
+        .into_iter()
+        .map(|partition| (partition, partition_name(level, partition)))
+        .collect();
     PrunedLevel { column: level.column.clone(), total: level.len(), remaining, reason }
 }
 
-fn may_match(level: &PartitionLevel, number: u32, predicate: &ColumnPredicate) -> bool {
+fn may_match(level: &PartitionLevel, partition: u32, predicate: &ColumnPredicate) -> bool {
     match (&level.method, predicate) {
         (_, ColumnPredicate::In(values)) => {
-            values.iter().any(|value| level.find(value.as_bytes()) == number)
+            values.iter().any(|value| level.find(value.as_bytes()) == partition)
         }
         (PartitionMethod::Hash(_), _) => true,
-        (PartitionMethod::Values(values), predicate) => match values.get(number as usize) {
+        (PartitionMethod::List(values), predicate) => match values.get(partition as usize) {
             Some(value) => satisfies(value, predicate),
             None => true,
         },
-        (PartitionMethod::From(starts), predicate) => {
-            let from = number.checked_sub(1).and_then(|before| starts.get(before as usize));
-            let to = starts.get(number as usize);
+        (PartitionMethod::Range(starts), predicate) => {
+            let from = partition.checked_sub(1).and_then(|before| starts.get(before as usize));
+            let to = starts.get(partition as usize);
             match predicate {
                 ColumnPredicate::AtLeast(min) => to.is_none_or(|to| to > min),
                 ColumnPredicate::Below(limit) => from.is_none_or(|from| from < limit),
@@ -111,19 +113,19 @@ fn satisfies(value: &Rc<str>, predicate: &ColumnPredicate) -> bool {
 }
 
 #[must_use]
-pub fn partition_name(level: &PartitionLevel, number: u32) -> String {
+pub fn partition_name(level: &PartitionLevel, partition: u32) -> String {
     match &level.method {
-        PartitionMethod::Values(values) => values
-            .get(number as usize)
+        PartitionMethod::List(values) => values
+            .get(partition as usize)
             .map_or_else(|| String::from("others"), |v| String::from(&**v)),
-        PartitionMethod::From(starts) => match number
+        PartitionMethod::Range(starts) => match partition
             .checked_sub(1)
             .and_then(|n| starts.get(n as usize))
         {
             Some(start) => format!("from {start}"),
             None => starts.first().map_or_else(|| String::from("all"), |s| format!("before {s}")),
         },
-        PartitionMethod::Hash(count) => format!("{} of {count}", number + 1),
+        PartitionMethod::Hash(count) => format!("{} of {count}", partition + 1),
     }
 }
 
@@ -189,17 +191,21 @@ pub fn parse_conditions(text: &str) -> Result<Vec<Condition>, String> {
     while let Some(column) = tokens.next() {
         let column: Rc<str> = column.into();
         let Some(operator) = tokens.next() else {
-            return Err(format!("expected an operator after `{column}`, found end of line; {example}"));
+            return Err(format!(
+                "expected an operator after `{column}`, found end of line; {example}"
+            ));
         };
         let negated = operator == "not";
         let operator = if negated { tokens.next().unwrap_or("") } else { operator };
-        let mut value = |what: &str| {
-            tokens.next().map(Rc::<str>::from).ok_or_else(|| format!("expected a value after `{what}`, found end of line; {example}"))
+        let mut value = |operator: &str| {
+            tokens.next().map(Rc::<str>::from).ok_or_else(|| {
+                format!("expected a value after `{operator}`, found end of line; {example}")
+            })
         };
-        let one = |value: Rc<str>| -> Rc<[Rc<str>]> { Rc::from([value]) };
+        let singleton = |value: Rc<str>| -> Rc<[Rc<str>]> { Rc::from([value]) };
         let predicate = match operator {
-            "=" => ColumnPredicate::In(one(value("=")?)),
-            "!=" => ColumnPredicate::NotIn(one(value("!=")?)),
+            "=" => ColumnPredicate::In(singleton(value("=")?)),
+            "!=" => ColumnPredicate::NotIn(singleton(value("!=")?)),
             ">=" => ColumnPredicate::AtLeast(value(">=")?),
             "<" => ColumnPredicate::Below(value("<")?),
             // Appending NUL gives a string's immediate successor.
@@ -207,7 +213,9 @@ pub fn parse_conditions(text: &str) -> Result<Vec<Condition>, String> {
             "<=" => ColumnPredicate::Below(format!("{}\0", value("<=")?).into()),
             "in" => {
                 if tokens.next_if_eq(&"(").is_none() {
-                    return Err(String::from("expected `(` after `in`; for example, `region in (eu, us)`"));
+                    return Err(String::from(
+                        "expected `(` after `in`; for example, `region in (eu, us)`",
+                    ));
                 }
                 let mut values = Vec::new();
                 loop {
@@ -224,7 +232,11 @@ pub fn parse_conditions(text: &str) -> Result<Vec<Condition>, String> {
                     ColumnPredicate::In(values.into())
                 }
             }
-            other => return Err(format!("expected one of `=`, `!=`, `<`, `<=`, `>`, `>=`, `in`, found `{other}`")),
+            other => {
+                return Err(format!(
+                    "expected one of `=`, `!=`, `<`, `<=`, `>`, `>=`, `in`, found `{other}`"
+                ));
+            }
         };
         conditions.push(Condition { column, predicate });
         match tokens.next() {
@@ -237,7 +249,7 @@ pub fn parse_conditions(text: &str) -> Result<Vec<Condition>, String> {
 }
 
 #[cfg(test)]
-mod tests {
+mod applicable {
     use super::*;
 
     fn texts(values: &[&str]) -> Rc<[Rc<str>]> {
@@ -249,12 +261,12 @@ mod tests {
             PartitionLevel {
                 column: "region".into(),
                 part: Some(0),
-                method: PartitionMethod::Values(texts(&["eu", "us", "ap"])),
+                method: PartitionMethod::List(texts(&["eu", "us", "ap"])),
             },
             PartitionLevel {
                 column: "year".into(),
                 part: Some(1),
-                method: PartitionMethod::From(texts(&["2024", "2025", "2026"])),
+                method: PartitionMethod::Range(texts(&["2024", "2025", "2026"])),
             },
             PartitionLevel {
                 column: "user".into(),
@@ -271,7 +283,7 @@ mod tests {
 
     #[test]
     fn pruning_keeps_matching_partitions() {
-        for (text, wanted) in [
+        for (text, expected) in [
             ("", 128),
             ("region = eu", 32),
             ("region = br", 32),
@@ -286,9 +298,11 @@ mod tests {
             ("region in ()", 0),
             ("color = red", 128),
         ] {
-            assert_eq!(touched(text), (wanted, 128), "{text}");
+            assert_eq!(touched(text), (expected, 128), "{text}");
         }
-        let tree = prune(&levels(), &parse_conditions("region = eu").expect("conditions should parse")).render();
+        let tree =
+            prune(&levels(), &parse_conditions("region = eu").expect("conditions should parse"))
+                .render();
         assert!(
             tree.starts_with("read 32 of 128 partitions\n└ region: 1 of 4 (eu), only"),
             "{tree}"

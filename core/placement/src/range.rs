@@ -4,7 +4,7 @@
 //! the map.
 
 use super::keys::KeySet;
-use super::{NO_OWNER, HashedKey, NodeSpec, Owners, Placement};
+use super::{HashedKey, NO_OWNER, NodeSpec, Owners, Placement};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
@@ -39,8 +39,7 @@ impl Range {
         starts.extend(splits.iter().map(|split| Rc::from(split.as_bytes())));
         starts.sort();
         starts.dedup();
-        let partitions =
-            starts.into_iter().map(|start| RangePartition { start, node: NO_OWNER });
+        let partitions = starts.into_iter().map(|start| RangePartition { start, node: NO_OWNER });
         Self {
             partitions: partitions.collect(),
             ranges_per_node: ranges_per_node.max(1) as usize,
@@ -67,8 +66,8 @@ impl Range {
     ) -> impl Iterator<Item = usize> + 'k {
         let prefixes: Vec<u64> =
             self.partitions.iter().map(|partition| key_prefix(&partition.start)).collect();
-        range.map(move |at| {
-            let key = keys.key(at);
+        range.map(move |index| {
+            let key = keys.key(index);
             let target = key_prefix(key);
             let from = prefixes.partition_point(|prefix| *prefix < target);
             let ties = prefixes[from..].iter().take_while(|prefix| **prefix == target).count();
@@ -81,8 +80,8 @@ impl Range {
     #[must_use]
     pub fn counts(&self, keys: &KeySet) -> Vec<u32> {
         let mut counts = alloc::vec![0; self.partitions.len()];
-        for at in self.find_all(keys, 0..keys.len()) {
-            counts[at] += 1;
+        for index in self.find_all(keys, 0..keys.len()) {
+            counts[index] += 1;
         }
         counts
     }
@@ -96,12 +95,12 @@ impl Range {
     }
 
     /// Starts a new range at `split_key` on the same node. Returns false if one starts there.
-    pub fn split(&mut self, at: &[u8]) -> bool {
-        let index = self.find(at);
+    pub fn split(&mut self, split_key: &[u8]) -> bool {
+        let index = self.find(split_key);
         match self.partitions.get(index) {
-            Some(partition) if &*partition.start != at => {
+            Some(partition) if &*partition.start != split_key => {
                 let node = partition.node;
-                self.partitions.insert(index + 1, RangePartition { start: at.into(), node });
+                self.partitions.insert(index + 1, RangePartition { start: split_key.into(), node });
                 true
             }
             _ => false,
@@ -109,10 +108,10 @@ impl Range {
     }
 
     /// Merges the range starting at `split_key` into its predecessor. Returns false if none does.
-    pub fn merge(&mut self, at: &[u8]) -> bool {
-        let index = self.find(at);
+    pub fn merge(&mut self, split_key: &[u8]) -> bool {
+        let index = self.find(split_key);
         let exists = index > 0
-            && self.partitions.get(index).is_some_and(|partition| &*partition.start == at);
+            && self.partitions.get(index).is_some_and(|partition| &*partition.start == split_key);
         if exists {
             self.partitions.remove(index);
         }
@@ -134,8 +133,8 @@ impl Range {
                 self.partitions.iter().filter(|partition| partition.node == node).count() as u64;
             owned * 100_000 / u64::from(weight)
         };
-        let least = self.nodes.iter().min_by_key(|(node, weight)| load(*node, *weight));
-        least.map(|(node, _)| *node)
+        let least_loaded = self.nodes.iter().min_by_key(|(node, weight)| load(*node, *weight));
+        least_loaded.map(|(node, _)| *node)
     }
 
     /// Samples `keys` and, if there are no splits yet, splits at their quantiles.
@@ -151,13 +150,13 @@ impl Range {
         if self.partitions.len() > 1 || self.nodes.is_empty() || sorted.is_empty() {
             return;
         }
-        let wanted = self.nodes.len() * self.ranges_per_node;
-        for cut in 1..wanted {
-            self.split(sorted[sorted.len() * cut / wanted]);
+        let range_count = self.nodes.len() * self.ranges_per_node;
+        for boundary in 1..range_count {
+            self.split(sorted[sorted.len() * boundary / range_count]);
         }
         let (partitions, nodes) = (self.partitions.len(), &self.nodes);
-        for (at, partition) in self.partitions.iter_mut().enumerate() {
-            partition.node = nodes[at * nodes.len() / partitions].0;
+        for (index, partition) in self.partitions.iter_mut().enumerate() {
+            partition.node = nodes[index * nodes.len() / partitions].0;
         }
     }
 
@@ -168,11 +167,11 @@ impl Range {
             .iter()
             .skip(1)
             .map(|partition| self.sample.partition_point(|key| **key < *partition.start));
-        let mut before = 0;
+        let mut start = 0;
         let mut sizes = Vec::new();
         for end in ends.chain([self.sample.len()]) {
-            sizes.push(end.saturating_sub(before));
-            before = end;
+            sizes.push(end.saturating_sub(start));
+            start = end;
         }
         sizes
     }
@@ -183,8 +182,10 @@ impl Range {
             return;
         }
         let total_weight: u64 = self.nodes.iter().map(|(_, weight)| u64::from(*weight)).sum();
-        let owned = self.nodes.iter().find(|(other, _)| *other == node).map_or(0, |(_, w)| *w);
-        let wanted = (self.sample.len() as u64 * u64::from(owned) / total_weight.max(1)) as usize;
+        let node_weight =
+            self.nodes.iter().find(|(other, _)| *other == node).map_or(0, |(_, weight)| *weight);
+        let quota =
+            (self.sample.len() as u64 * u64::from(node_weight) / total_weight.max(1)) as usize;
         // Ranges whose tail is a single hot key.
         let mut unsplittable: Vec<Rc<[u8]>> = Vec::new();
         // The iteration limit only guarantees termination.
@@ -194,46 +195,46 @@ impl Range {
                 self.partitions
                     .iter()
                     .zip(&sizes)
-                    .filter(|(p, _)| p.node == node)
-                    .map(|(_, s)| s)
+                    .filter(|(partition, _)| partition.node == node)
+                    .map(|(_, size)| size)
                     .sum()
             };
-            let missing = wanted.saturating_sub(load(node));
+            let deficit = quota.saturating_sub(load(node));
             let others = self.nodes.iter().map(|(other, _)| *other).filter(|other| *other != node);
-            let can_donate = |partition: &RangePartition, of| {
-                partition.node == of && !unsplittable.contains(&partition.start)
+            let can_donate = |partition: &RangePartition, donor| {
+                partition.node == donor && !unsplittable.contains(&partition.start)
             };
             let others =
                 others.filter(|other| self.partitions.iter().any(|it| can_donate(it, *other)));
             let Some(fullest) = others.max_by_key(|other| load(*other)) else { return };
             let largest = (0..self.partitions.len())
-                .filter(|at| can_donate(&self.partitions[*at], fullest))
-                .max_by_key(|at| sizes[*at]);
-            let Some(at) = largest else { return };
-            if missing == 0 || sizes[at] == 0 || load(fullest) <= load(node) + 1 {
+                .filter(|index| can_donate(&self.partitions[*index], fullest))
+                .max_by_key(|index| sizes[*index]);
+            let Some(index) = largest else { return };
+            if deficit == 0 || sizes[index] == 0 || load(fullest) <= load(node) + 1 {
                 return;
             }
-            let surplus = (load(fullest) - load(node)).div_ceil(2).min(missing).max(1);
-            if sizes[at] > surplus {
+            let surplus = (load(fullest) - load(node)).div_ceil(2).min(deficit).max(1);
+            if sizes[index] > surplus {
                 // Only the end of the range moves.
-                let end: usize = sizes[..=at].iter().sum();
+                let end: usize = sizes[..=index].iter().sum();
                 let last_retained = self.sample[end - surplus - 1].clone();
-                let cut = self.sample[end - surplus..end]
+                let split_key = self.sample[end - surplus..end]
                     .iter()
                     .find(|key| **key != last_retained)
                     .cloned();
-                if cut.is_some_and(|key| self.split(&key)) {
-                    self.partitions[at + 1].node = node;
-                } else if missing * 2 < wanted
-                    || self.sample[end - sizes[at]] == last_retained
+                if split_key.is_some_and(|key| self.split(&key)) {
+                    self.partitions[index + 1].node = node;
+                } else if deficit * 2 < quota
+                    || self.sample[end - sizes[index]] == last_retained
                     || !self.split(&last_retained)
                 {
                     // If the split succeeded instead, the hot key is isolated and the keys before
                     // it can move.
-                    unsplittable.push(self.partitions[at].start.clone());
+                    unsplittable.push(self.partitions[index].start.clone());
                 }
             } else {
-                self.partitions[at].node = node;
+                self.partitions[index].node = node;
             }
         }
     }
@@ -245,8 +246,8 @@ impl Placement for Range {
         let Some(first) = self.owner(key) else { return owners };
         owners.add(first);
         let nodes: Vec<NodeId> = self.nodes.iter().map(|(node, _)| *node).collect();
-        let at = nodes.iter().position(|node| *node == first).unwrap_or(0);
-        owners.fill(&nodes, at, count.min(nodes.len()));
+        let index = nodes.iter().position(|node| *node == first).unwrap_or(0);
+        owners.fill(&nodes, index, count.min(nodes.len()));
         owners
     }
 
@@ -266,11 +267,11 @@ impl Placement for Range {
         assignments: &mut Vec<NodeId>,
     ) {
         let node =
-            |at: usize| self.partitions.get(at).map_or(NO_OWNER, |partition| partition.node);
+            |index: usize| self.partitions.get(index).map_or(NO_OWNER, |partition| partition.node);
         assignments.extend(self.find_all(keys, range).map(node));
     }
 
-    fn share(&self, node: NodeId) -> u32 {
+    fn share_ppm(&self, node: NodeId) -> u32 {
         let owned =
             self.partitions.iter().filter(|partition| partition.node == node).count() as u64;
         (owned * 1_000_000 / self.partitions.len().max(1) as u64) as u32
@@ -285,13 +286,12 @@ impl Placement for Range {
         self.nodes.retain(|(node, _)| *node != spec.node);
         self.nodes.push((spec.node, spec.weight.max(1)));
         self.nodes.sort();
-        let has_unassigned =
-            self.partitions.iter().any(|partition| partition.node == NO_OWNER);
+        let has_unassigned = self.partitions.iter().any(|partition| partition.node == NO_OWNER);
         if has_unassigned || (is_new && self.sample.is_empty()) {
             // Without a sample, assign ranges evenly in order.
             let (partitions, nodes) = (self.partitions.len(), &self.nodes);
-            for (at, partition) in self.partitions.iter_mut().enumerate() {
-                partition.node = nodes[at * nodes.len() / partitions].0;
+            for (index, partition) in self.partitions.iter_mut().enumerate() {
+                partition.node = nodes[index * nodes.len() / partitions].0;
             }
         } else {
             self.rebalance_onto(spec.node);
@@ -300,10 +300,10 @@ impl Placement for Range {
 
     fn leave(&mut self, node: NodeId) {
         self.nodes.retain(|(other, _)| *other != node);
-        for at in 0..self.partitions.len() {
-            if self.partitions[at].node == node {
+        for index in 0..self.partitions.len() {
+            if self.partitions[index].node == node {
                 let successor = self.least_loaded().unwrap_or(NO_OWNER);
-                self.partitions[at].node = successor;
+                self.partitions[index].node = successor;
             }
         }
     }
@@ -328,7 +328,7 @@ mod tests {
     }
 
     #[test]
-    fn every_key_has_one_range_whatever_is_split_and_merged() {
+    fn ranges_cover_all_keys_across_splits_merges_and_membership_changes() {
         let keys: Vec<String> = (0..1_000).map(|n| format!("key:{n:04}")).collect();
         let mut ranges = Range::new(&[], 2);
         for number in 0..4 {

@@ -31,16 +31,17 @@ struct Quota<G> {
 
 /// How many shards each group should have, by group.
 fn quotas<G: Copy + Ord>(owners: &[Option<G>], members: &[Member<G>]) -> BTreeMap<G, usize> {
-    let total_capacity: u64 = members.iter().map(|it| u64::from(it.capacity)).sum();
+    let total_capacity: u64 = members.iter().map(|member| u64::from(member.capacity)).sum();
     let count = owners.len() as u64;
-    let mut all: Vec<Quota<G>> = members
+    let mut entries: Vec<Quota<G>> = members
         .iter()
-        .filter(|it| it.capacity > 0)
-        .map(|it| {
-            let share = count * u64::from(it.capacity);
-            let current = owners.iter().filter(|owner| **owner == Some(it.group)).count() as u64;
+        .filter(|member| member.capacity > 0)
+        .map(|member| {
+            let share = count * u64::from(member.capacity);
+            let current =
+                owners.iter().filter(|owner| **owner == Some(member.group)).count() as u64;
             Quota {
-                group: it.group,
+                group: member.group,
                 current,
                 floor: share / total_capacity,
                 remainder: share % total_capacity,
@@ -48,13 +49,15 @@ fn quotas<G: Copy + Ord>(owners: &[Option<G>], members: &[Member<G>]) -> BTreeMa
         })
         .collect();
     // Round up groups above their share first, then by largest remainder.
-    all.sort_by_key(|it| (it.current <= it.floor, u64::MAX - it.remainder, it.group));
-    let mut left = count - all.iter().map(|it| it.floor).sum::<u64>().min(count);
+    entries.sort_by_key(|quota| {
+        (quota.current <= quota.floor, u64::MAX - quota.remainder, quota.group)
+    });
+    let mut leftover = count - entries.iter().map(|quota| quota.floor).sum::<u64>().min(count);
     let mut quotas = BTreeMap::new();
-    for it in &all {
-        let round_up = it.remainder > 0 && left > 0;
-        left -= u64::from(round_up);
-        quotas.insert(it.group, (it.floor + u64::from(round_up)) as usize);
+    for quota in &entries {
+        let round_up = quota.remainder > 0 && leftover > 0;
+        leftover -= u64::from(round_up);
+        quotas.insert(quota.group, (quota.floor + u64::from(round_up)) as usize);
     }
     quotas
 }
@@ -96,17 +99,17 @@ mod tests {
     }
 
     fn moves(before: &[Option<u32>], after: &[Option<u32>]) -> usize {
-        before.iter().zip(after).filter(|(one, other)| one != other).count()
+        before.iter().zip(after).filter(|(old, new)| old != new).count()
     }
 
     /// Every group has its fair share, rounded down or up.
     fn is_fair(owners: &[Option<u32>], members: &[Member<u32>]) -> bool {
-        let total_capacity: usize = members.iter().map(|it| it.capacity as usize).sum();
-        members.iter().all(|it| {
-            let current = owners.iter().filter(|owner| **owner == Some(it.group)).count();
-            let share = owners.len() * it.capacity as usize;
+        let total_capacity: usize = members.iter().map(|member| member.capacity as usize).sum();
+        members.iter().all(|member| {
+            let current = owners.iter().filter(|owner| **owner == Some(member.group)).count();
+            let share = owners.len() * member.capacity as usize;
             (share / total_capacity..=share.div_ceil(total_capacity)).contains(&current)
-        }) && owners.iter().all(|owner| members.iter().any(|it| Some(it.group) == *owner))
+        }) && owners.iter().all(|owner| members.iter().any(|member| Some(member.group) == *owner))
     }
 
     fn random_case(rng: &mut Rng, shards: u64, groups: u64) -> (Owners, Vec<Member<u32>>) {
@@ -122,7 +125,7 @@ mod tests {
     /// The fewest moves to any fair assignment, by exhaustive search.
     fn min_moves(before: &[Option<u32>], members: &[Member<u32>]) -> usize {
         let base = members.len();
-        let all = (0..base.pow(before.len() as u32)).map(|number| {
+        let assignments = (0..base.pow(before.len() as u32)).map(|number| {
             let mut remainder = number;
             let owners: Owners = before
                 .iter()
@@ -134,7 +137,7 @@ mod tests {
                 .collect();
             owners
         });
-        let fair = all.filter(|owners| is_fair(owners, members));
+        let fair = assignments.filter(|owners| is_fair(owners, members));
         fair.map(|owners| moves(before, &owners)).min().expect("some state is fair")
     }
 
@@ -144,14 +147,14 @@ mod tests {
         let mut moved = 0;
         for _ in 0..400 {
             let (before, members) = random_case(&mut rng, 6, 3);
-            if members.iter().all(|it| it.capacity == 0) {
+            if members.iter().all(|member| member.capacity == 0) {
                 continue;
             }
             let after = rebalance(&before, &members);
             assert!(is_fair(&after, &members), "{before:?} {members:?} {after:?}");
-            let (had, least) = (moves(&before, &after), min_moves(&before, &members));
-            assert_eq!(had, least, "{before:?} {members:?} {after:?}");
-            moved += had;
+            let (actual, minimum) = (moves(&before, &after), min_moves(&before, &members));
+            assert_eq!(actual, minimum, "{before:?} {members:?} {after:?}");
+            moved += actual;
         }
         assert!(moved > 400);
     }
@@ -161,7 +164,7 @@ mod tests {
         let mut rng = Rng::derive(7, 2);
         for _ in 0..300 {
             let (before, mut members) = random_case(&mut rng, 200, 12);
-            if members.iter().all(|it| it.capacity == 0) {
+            if members.iter().all(|member| member.capacity == 0) {
                 continue;
             }
             let after = rebalance(&before, &members);
@@ -181,15 +184,15 @@ mod tests {
         let mut owners: Owners = vec![None; 10];
         owners = rebalance(&owners, &members(&[1]));
         assert!(owners.iter().all(|owner| *owner == Some(1)));
-        let two = rebalance(&owners, &members(&[1, 1]));
-        assert_eq!(moves(&owners, &two), 5);
-        let three = rebalance(&two, &members(&[1, 1, 1]));
-        assert_eq!(moves(&two, &three), 3);
+        let two_groups = rebalance(&owners, &members(&[1, 1]));
+        assert_eq!(moves(&owners, &two_groups), 5);
+        let three_groups = rebalance(&two_groups, &members(&[1, 1, 1]));
+        assert_eq!(moves(&two_groups, &three_groups), 3);
         // Draining group 2 moves only its own shards.
-        let gone = rebalance(&three, &members(&[1, 0, 1]));
-        let had = three.iter().filter(|owner| **owner == Some(2)).count();
-        assert_eq!(moves(&three, &gone), had);
-        assert_eq!(rebalance(&gone, &[]), vec![None; 10]);
+        let drained = rebalance(&three_groups, &members(&[1, 0, 1]));
+        let group_2_shards = three_groups.iter().filter(|owner| **owner == Some(2)).count();
+        assert_eq!(moves(&three_groups, &drained), group_2_shards);
+        assert_eq!(rebalance(&drained, &[]), vec![None; 10]);
     }
 
     #[test]

@@ -5,7 +5,7 @@
 //! Schomaker, 2005).
 
 use super::keys::KeySet;
-use super::{NO_OWNER, HashedKey, NodeSpec, Owners, Placement};
+use super::{HashedKey, NO_OWNER, NodeSpec, Owners, Placement};
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
 use shardlab_base::hash::{HashFunction, mix};
@@ -34,17 +34,17 @@ pub fn ln_unit(bits: u64) -> f64 {
     // The leading one and the next 52 bits form a mantissa in [1, 2).
     let mantissa = (bits << zeros) >> 11;
     let mut number = mantissa as f64 / (1_u64 << 52) as f64;
-    let mut power = -f64::from(zeros) - 1.0;
+    let mut exponent = -f64::from(zeros) - 1.0;
     if number > core::f64::consts::SQRT_2 {
         number /= 2.0;
-        power += 1.0;
+        exponent += 1.0;
     }
     // ln(x) = 2·atanh(s), where s = (x - 1) / (x + 1).
     let s = (number - 1.0) / (number + 1.0);
     let square = s * s;
     // Horner's rule; the truncation error is below 1e-14.
     let sum = ATANH_COEFFICIENTS.iter().fold(0.0, |sum, term| sum * square + term);
-    power * core::f64::consts::LN_2 + 2.0 * s * sum
+    exponent * core::f64::consts::LN_2 + 2.0 * s * sum
 }
 
 /// A weighted score: the higher, the better.
@@ -56,8 +56,8 @@ pub fn score(bits: u64, weight: u32) -> f64 {
 /// Cheap upper-bound test using -ln(u) ≥ 1 - u, with slack for rounding. False means `score` cannot
 /// be reached.
 fn may_reach(bits: u64, weight: u32, score: f64) -> bool {
-    let below_one = (!bits >> 1) as i64 as f64 / (1_u64 << 63) as f64;
-    f64::from(weight) * 1.000_001 >= score * below_one
+    let one_minus_u = (!bits >> 1) as i64 as f64 / (1_u64 << 63) as f64;
+    f64::from(weight) * 1.000_001 >= score * one_minus_u
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -88,13 +88,13 @@ impl Rendezvous {
                 continue;
             }
             let score = if self.weighted { score(hash, candidate.weight) } else { 0.0 };
-            let mut at = wanted;
-            while at > 0 && (best[at - 1].0, best[at - 1].1) < (score, hash) {
-                at -= 1;
+            let mut rank = wanted;
+            while rank > 0 && (best[rank - 1].0, best[rank - 1].1) < (score, hash) {
+                rank -= 1;
             }
-            if at < wanted {
-                best.copy_within(at..wanted - 1, at + 1);
-                best[at] = (score, hash, candidate.node);
+            if rank < wanted {
+                best.copy_within(rank..wanted - 1, rank + 1);
+                best[rank] = (score, hash, candidate.node);
             }
         }
         let mut owners = Owners::NONE;
@@ -150,7 +150,7 @@ impl Placement for Rendezvous {
         }
     }
 
-    fn share(&self, node: NodeId) -> u32 {
+    fn share_ppm(&self, node: NodeId) -> u32 {
         let total: u64 = self.nodes.iter().map(|candidate| u64::from(candidate.weight)).sum();
         let own = self.nodes.iter().find(|candidate| candidate.node == node);
         own.map_or(0, |candidate| (u64::from(candidate.weight) * 1_000_000 / total.max(1)) as u32)
@@ -181,14 +181,11 @@ mod tests {
     use super::*;
 
     #[test]
-    #[expect(
-        clippy::disallowed_methods,
-        reason = "`f64::ln` is the reference for this test"
-    )]
+    #[expect(clippy::disallowed_methods, reason = "`f64::ln` is the reference for this test")]
     fn ln_matches_std() {
         for bits in [1, 3, u64::MAX, u64::MAX / 2, u64::MAX / 3, 1 << 40, 0x1234_5678_9abc_def0] {
-            let wanted = (bits as f64 / (u64::MAX as f64 + 1.0)).ln();
-            assert!((ln_unit(bits) - wanted).abs() < 1e-11 + wanted.abs() * 1e-11, "{bits}");
+            let expected = (bits as f64 / (u64::MAX as f64 + 1.0)).ln();
+            assert!((ln_unit(bits) - expected).abs() < 1e-11 + expected.abs() * 1e-11, "{bits}");
         }
     }
 
@@ -199,9 +196,9 @@ mod tests {
             // Include variates near 1 and near each other, where scores are close.
             let hash_a = if round % 3 == 0 { !(hash_a >> (round % 64)) } else { hash_a };
             let hash_b = if round % 5 == 0 { hash_a.wrapping_add(round % 7) } else { hash_b };
-            let (light, heavy) = (1 + (round % 300) as u32, 1 + (round % 7_000) as u32);
-            if score(hash_a, light) >= score(hash_b, heavy) {
-                assert!(may_reach(hash_a, light, score(hash_b, heavy)), "{hash_a} {hash_b}");
+            let (weight_a, weight_b) = (1 + (round % 300) as u32, 1 + (round % 7_000) as u32);
+            if score(hash_a, weight_a) >= score(hash_b, weight_b) {
+                assert!(may_reach(hash_a, weight_a, score(hash_b, weight_b)), "{hash_a} {hash_b}");
             }
         }
         assert!(may_reach(0, 1, -1.0) && !may_reach(1 << 63, 100, 1e5));
@@ -224,9 +221,9 @@ mod tests {
             }
             assignments.clear();
             nodes.place_keys(&keys, 3..1_000, &mut assignments);
-            let each =
-                (3..1_000).map(|at| nodes.owner(keys.hashed_key(at)).expect("there are nodes"));
-            assert!(assignments.iter().copied().eq(each), "{weight}");
+            let single_lookups = (3..1_000)
+                .map(|index| nodes.owner(keys.hashed_key(index)).expect("there are nodes"));
+            assert!(assignments.iter().copied().eq(single_lookups), "{weight}");
         }
     }
 

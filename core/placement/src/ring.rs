@@ -5,21 +5,21 @@
 //! Points are stored sorted and indexed by their top bits, so a lookup takes expected constant
 //! time. A join merges its points in without sorting again.
 
-use super::{NO_OWNER, HashedKey, NodeSpec, Owners, Placement};
+use super::{HashedKey, NO_OWNER, NodeSpec, Owners, Placement};
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
 use shardlab_base::hash::tagged;
-use shardlab_base::hash::{HashFunction, md5, random_token};
+use shardlab_base::hash::{HashFunction, md5, random_partitioner_token};
 
 /// How keys and virtual nodes are hashed onto the ring.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum HashSpace {
     /// 64-bit hashes; points are named `n1#0`, `n1#1`, …
-    Wide(HashFunction),
+    Hash64(HashFunction),
     /// The upper 32 bits of the hash.
-    Short(HashFunction),
+    Hash32(HashFunction),
     /// `md5(key) % 2^32`; a node's points are `n1:0`, `n1:1` …
     Md5,
     /// The first four MD5 bytes, little-endian, as in libketama.
@@ -27,16 +27,16 @@ pub enum HashSpace {
     /// Cassandra's `Murmur3Partitioner`, with evenly spaced initial tokens.
     Cassandra,
     /// Cassandra's older, MD5-based `RandomPartitioner`.
-    Random,
+    CassandraRandom,
 }
 
 tagged!(HashSpace {
-    0 Wide(function),
-    1 Short(function),
+    0 Hash64(function),
+    1 Hash32(function),
     2 Md5,
     3 Ketama,
     4 Cassandra,
-    5 Random,
+    5 CassandraRandom,
 });
 
 impl HashSpace {
@@ -44,9 +44,9 @@ impl HashSpace {
     #[must_use]
     pub fn position(self, hashed: HashedKey<'_>) -> u64 {
         match self {
-            Self::Wide(HashFunction::Xxh3) => hashed.position,
-            Self::Wide(family) => family.hash_bytes(hashed.key),
-            Self::Short(family) => family.hash_bytes(hashed.key) & !0xffff_ffff,
+            Self::Hash64(HashFunction::Xxh3) => hashed.position,
+            Self::Hash64(function) => function.hash_bytes(hashed.key),
+            Self::Hash32(function) => function.hash_bytes(hashed.key) & !0xffff_ffff,
             Self::Md5 => {
                 let [.., a, b, c, d] = md5(hashed.key);
                 u64::from(u32::from_be_bytes([a, b, c, d])) << 32
@@ -56,7 +56,9 @@ impl HashSpace {
                 u64::from(u32::from_le_bytes([a, b, c, d])) << 32
             }
             Self::Cassandra => HashFunction::Cassandra.hash_bytes(hashed.key) ^ 1 << 63,
-            Self::Random => (random_token(hashed.key) >> 63).min(u128::from(u64::MAX)) as u64,
+            Self::CassandraRandom => {
+                (random_partitioner_token(hashed.key) >> 63).min(u128::from(u64::MAX)) as u64
+            }
         }
     }
 
@@ -90,14 +92,14 @@ impl Ring {
     }
 
     /// Whether a ring of `count` default-weight nodes can be built within one UI frame.
-    pub(super) fn is_small_with(&self, count: usize) -> bool {
+    pub(super) fn builds_within_frame(&self, count: usize) -> bool {
         count as u64 * u64::from(self.vnodes) <= 10_000
     }
 
     /// An empty XXH3 ring with `vnodes` points per node of weight 100.
     #[must_use]
     pub fn new(vnodes: u32) -> Self {
-        Self::in_space(HashSpace::Wide(HashFunction::Xxh3), vnodes)
+        Self::in_space(HashSpace::Hash64(HashFunction::Xxh3), vnodes)
     }
 
     #[must_use]
@@ -158,18 +160,18 @@ impl Ring {
     #[inline(always)]
     pub(super) fn successor_index(&self, position: u64) -> usize {
         let (index, entries) = (self.index.as_slice(), self.entries.as_slice());
-        let mut at = index[(position >> self.shift) as usize] as usize;
-        while entries[at].0 < position {
-            at += 1;
+        let mut entry_index = index[(position >> self.shift) as usize] as usize;
+        while entries[entry_index].0 < position {
+            entry_index += 1;
         }
-        at
+        entry_index
     }
 
     /// The node with a point exactly at `position`.
     #[must_use]
     pub fn node_at_point(&self, position: u64) -> Option<NodeId> {
-        let at = self.successor_index(position);
-        let (point, node) = self.points().get(at)?;
+        let entry_index = self.successor_index(position);
+        let (point, node) = self.points().get(entry_index)?;
         (*point == position).then_some(*node)
     }
 
@@ -185,9 +187,11 @@ impl Ring {
     #[must_use]
     #[inline(always)]
     pub fn distance(&self, position: u64) -> u64 {
-        let at = self.successor_index(position);
+        let entry_index = self.successor_index(position);
         let entries = self.entries.as_slice();
-        entries[if at + 1 == entries.len() { 0 } else { at }].0.wrapping_sub(position)
+        entries[if entry_index + 1 == entries.len() { 0 } else { entry_index }]
+            .0
+            .wrapping_sub(position)
     }
 
     /// Up to `count` distinct nodes clockwise from `position`.
@@ -208,7 +212,8 @@ impl Ring {
 
     /// Adds nodes. On an empty ring this sorts once instead of merging per node.
     pub fn join_all(&mut self, specs: &[NodeSpec<'_>]) {
-        let is_duplicate = |at: usize| specs[..at].iter().any(|other| other.node == specs[at].node);
+        let is_duplicate =
+            |index: usize| specs[..index].iter().any(|other| other.node == specs[index].node);
         if !self.nodes.is_empty() || (0..specs.len()).any(is_duplicate) {
             return specs.iter().for_each(|spec| self.join(spec));
         }
@@ -230,10 +235,10 @@ impl Ring {
         let bits = (usize::BITS - len.leading_zeros() + 1).clamp(self.min_index_bits, 24);
         self.shift = 64 - bits;
         self.index = Vec::with_capacity(1 << bits);
-        for (at, (point, _)) in self.entries.iter().enumerate() {
+        for (entry_index, (point, _)) in self.entries.iter().enumerate() {
             let bucket = (point >> self.shift) as usize;
             if self.index.len() <= bucket {
-                self.index.resize(bucket + 1, at as u32);
+                self.index.resize(bucket + 1, entry_index as u32);
             }
         }
         self.index.resize(1 << bits, len as u32);
@@ -243,30 +248,31 @@ impl Ring {
 
     /// Merges one node's sorted points in place, back to front.
     fn merge(&mut self, points: &[(u64, NodeId)]) {
-        let old = self.len();
+        let old_len = self.len();
         if points.is_empty() {
             return;
         }
-        if (old + points.len()) * 2 > self.index.len() {
+        if (old_len + points.len()) * 2 > self.index.len() {
             self.entries.pop();
             self.entries.extend_from_slice(points);
-            let (mut left, mut right, mut at) = (old, points.len(), old + points.len());
+            let (mut left, mut right, mut entry_index) =
+                (old_len, points.len(), old_len + points.len());
             while right > 0 {
-                at -= 1;
+                entry_index -= 1;
                 if left > 0 && self.entries[left - 1] > points[right - 1] {
-                    self.entries[at] = self.entries[left - 1];
+                    self.entries[entry_index] = self.entries[left - 1];
                     left -= 1;
                 } else {
-                    self.entries[at] = points[right - 1];
+                    self.entries[entry_index] = points[right - 1];
                     right -= 1;
                 }
             }
             self.rebuild_index();
             return;
         }
-        let sentinel = self.entries[old];
-        self.entries.resize(old + points.len() + 1, sentinel);
-        let mut end = old;
+        let sentinel = self.entries[old_len];
+        self.entries.resize(old_len + points.len() + 1, sentinel);
+        let mut end = old_len;
         for (number, point) in points.iter().enumerate().rev() {
             let mut from = self.index[(point.0 >> self.shift) as usize] as usize;
             while from < end && self.entries[from] < *point {
@@ -297,13 +303,14 @@ pub fn point_count(vnodes: u32, weight: u32) -> u32 {
 
 /// Each node's share of the ring, in millionths.
 #[must_use]
-pub fn shares(points: &[(u64, NodeId)], nodes: &[NodeId]) -> Vec<u32> {
+pub fn shares_ppm(points: &[(u64, NodeId)], nodes: &[NodeId]) -> Vec<u32> {
     let mut arcs: BTreeMap<NodeId, u128> = BTreeMap::new();
-    let mut before = points.last().map_or(0, |(last, _)| *last);
+    let mut previous = points.last().map_or(0, |(last, _)| *last);
     for (point, owner) in points {
-        let arc = if points.len() == 1 { 1 << 64 } else { u128::from(point.wrapping_sub(before)) };
+        let arc =
+            if points.len() == 1 { 1 << 64 } else { u128::from(point.wrapping_sub(previous)) };
         *arcs.entry(*owner).or_default() += arc;
-        before = *point;
+        previous = *point;
     }
     let share = |node| arcs.get(node).map_or(0, |arcs| ((arcs * 1_000_000) >> 64) as u32);
     nodes.iter().map(share).collect()
@@ -319,11 +326,11 @@ impl Placement for Ring {
     }
 
     fn needs_key_bytes(&self) -> bool {
-        self.space != HashSpace::Wide(HashFunction::Xxh3)
+        self.space != HashSpace::Hash64(HashFunction::Xxh3)
     }
 
-    fn share(&self, node: NodeId) -> u32 {
-        shares(self.points(), &[node])[0]
+    fn share_ppm(&self, node: NodeId) -> u32 {
+        shares_ppm(self.points(), &[node])[0]
     }
 
     fn memory_bytes(&self) -> u64 {
@@ -378,46 +385,46 @@ mod tests {
             let spec = |(number, name)| NodeSpec { node: NodeId(number), name, weight: 100 };
             let specs: Vec<NodeSpec<'_>> =
                 (0..).zip(names.iter().map(String::as_str)).map(spec).collect();
-            let mut all = Ring::new(20);
-            all.join_all(&specs);
+            let mut batched = Ring::new(20);
+            batched.join_all(&specs);
             let single = ring(count, 20);
-            assert_eq!(all.points(), single.points());
+            assert_eq!(batched.points(), single.points());
             for key in 0..500_u64 {
-                assert_eq!(all.owners_from(mix(key), 3), single.owners_from(mix(key), 3));
+                assert_eq!(batched.owners_from(mix(key), 3), single.owners_from(mix(key), 3));
             }
         }
     }
 
     #[test]
-    fn replicas_are_distinct_and_as_many_as_there_can_be() {
+    fn replicas_are_distinct_and_capped_at_node_count() {
         let ring = ring(3, 8);
         for key in 0..1_000 {
-            let of_key = ring.owners(hashed(mix(key)), 5);
-            let mut nodes = of_key.as_slice().to_vec();
+            let owners = ring.owners(hashed(mix(key)), 5);
+            let mut nodes = owners.as_slice().to_vec();
             nodes.sort_unstable();
             assert_eq!(nodes, [NodeId(0), NodeId(1), NodeId(2)]);
         }
     }
 
     #[test]
-    fn the_first_point_clockwise_owns_and_the_end_wraps() {
+    fn owner_is_clockwise_successor_with_wraparound() {
         // Points at 0, 25, 50 and 75% of the ring; a fifth at 60% takes over only 50-60%.
-        let space = HashSpace::Wide(HashFunction::Xxh3);
+        let space = HashSpace::Hash64(HashFunction::Xxh3);
         let quarter = 1_u64 << 62;
         let points: Vec<(u64, NodeId)> =
             (0..4).map(|n| (quarter.wrapping_mul(n), NodeId(n as u32))).collect();
         let before = Ring::from_points(space, points.clone());
-        let mut more = points;
-        more.insert(3, (u64::MAX / 100 * 60, NodeId(9)));
-        let after = Ring::from_points(space, more);
+        let mut with_fifth = points;
+        with_fifth.insert(3, (u64::MAX / 100 * 60, NodeId(9)));
+        let after = Ring::from_points(space, with_fifth);
         assert_eq!(before.owner_at(quarter * 3 + 1), Some(NodeId(0)));
         for percent in 0..100 {
-            let at = u64::MAX / 100 * percent + u64::MAX / 200;
-            let moved = before.owner_at(at) != after.owner_at(at);
+            let position = u64::MAX / 100 * percent + u64::MAX / 200;
+            let moved = before.owner_at(position) != after.owner_at(position);
             assert_eq!(moved, (50..60).contains(&percent), "{percent}");
         }
-        assert_eq!(after.share(NodeId(9)), 99_999);
-        assert_eq!((0..4).map(|n| before.share(NodeId(n))).sum::<u32>(), 1_000_000);
+        assert_eq!(after.share_ppm(NodeId(9)), 99_999);
+        assert_eq!((0..4).map(|n| before.share_ppm(NodeId(n))).sum::<u32>(), 1_000_000);
     }
 
     #[test]
@@ -440,9 +447,10 @@ mod tests {
         points.sort_unstable();
         assert_eq!(ring.points(), points);
         for key in 0..20_000 {
-            let at = mix(key);
-            let slow = points.iter().find(|(point, _)| *point >= at).unwrap_or(&points[0]).1;
-            assert_eq!(ring.owner_at(at), Some(slow));
+            let position = mix(key);
+            let linear_scan_owner =
+                points.iter().find(|(point, _)| *point >= position).unwrap_or(&points[0]).1;
+            assert_eq!(ring.owner_at(position), Some(linear_scan_owner));
         }
         for (point, node) in points {
             assert_eq!(ring.owner_at(point), Some(node));
@@ -454,7 +462,7 @@ mod tests {
     fn a_ring_without_nodes_has_no_owner() {
         let mut ring = Ring::new(150);
         assert_eq!(ring.owners(hashed(5), 3), Owners::NONE);
-        assert_eq!((ring.owner_at(5), ring.share(NodeId(0))), (None, 0));
+        assert_eq!((ring.owner_at(5), ring.share_ppm(NodeId(0))), (None, 0));
         ring.join(&NodeSpec { node: NodeId(0), name: "n1", weight: 100 });
         ring.leave(NodeId(0));
         assert_eq!(ring.owner_at(u64::MAX), None);

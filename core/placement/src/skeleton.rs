@@ -110,7 +110,7 @@ impl Placement for Skeleton {
         self.descend(hashed.position)
     }
 
-    fn share(&self, node: NodeId) -> u32 {
+    fn share_ppm(&self, node: NodeId) -> u32 {
         let total = self.prefix_weights.last().copied().unwrap_or(0).max(1);
         let own = self.nodes.iter().find(|(other, ..)| *other == node);
         own.map_or(0, |(.., weight)| (u64::from(*weight) * 1_000_000 / total) as u32)
@@ -124,7 +124,7 @@ impl Placement for Skeleton {
     fn join(&mut self, spec: &NodeSpec<'_>) {
         let seed = HashFunction::Xxh3.hash_bytes(spec.name.as_bytes());
         match self.nodes.iter_mut().find(|(node, ..)| *node == spec.node) {
-            Some(known) => known.2 = spec.weight.max(1),
+            Some(existing) => existing.2 = spec.weight.max(1),
             None => self.nodes.push((spec.node, seed, spec.weight.max(1))),
         }
         self.rebuild_prefix_weights();
@@ -158,8 +158,8 @@ mod tests {
             }
             let total: u32 = weights.iter().sum();
             for (count, weight) in counts.into_iter().zip(weights) {
-                let wanted = 140_000 / total * weight;
-                assert!(count.abs_diff(wanted) < 900, "{counts:?} for {weights:?}");
+                let expected = 140_000 / total * weight;
+                assert!(count.abs_diff(expected) < 900, "{counts:?} for {weights:?}");
             }
         }
     }

@@ -36,20 +36,20 @@ pub fn redis_slot(key: &[u8]) -> u16 {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Slots {
-    slotting: SlotHash,
+    slot_hash: SlotHash,
     table: PartitionTable,
 }
 
 impl Slots {
     #[must_use]
-    pub fn new(count: u32, slotting: SlotHash) -> Self {
-        Self { slotting, table: PartitionTable::new(count) }
+    pub fn new(count: u32, slot_hash: SlotHash) -> Self {
+        Self { slot_hash, table: PartitionTable::new(count) }
     }
 
     #[must_use]
     pub fn slot(&self, key: HashedKey<'_>) -> usize {
         let count = self.table.partitions().len();
-        match self.slotting {
+        match self.slot_hash {
             SlotHash::Redis => usize::from(crc16(hash_tag(key.key))) % count,
             SlotHash::Even => ((u128::from(key.position) * count as u128) >> 64) as usize,
         }
@@ -75,11 +75,11 @@ impl Placement for Slots {
     }
 
     fn needs_key_bytes(&self) -> bool {
-        self.slotting == SlotHash::Redis
+        self.slot_hash == SlotHash::Redis
     }
 
-    fn share(&self, node: NodeId) -> u32 {
-        self.table.share(node)
+    fn share_ppm(&self, node: NodeId) -> u32 {
+        self.table.share_ppm(node)
     }
 
     fn memory_bytes(&self) -> u64 {

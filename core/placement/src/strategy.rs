@@ -43,7 +43,7 @@ pub enum Strategy {
     },
     Slots {
         count: u32,
-        slotting: SlotHash,
+        slot_hash: SlotHash,
     },
     Range {
         /// Initial split points.
@@ -78,7 +78,7 @@ tagged!(Strategy {
     7 MultiProbe { probes },
     8 Bounded { vnodes, slack_percent },
     9 Anchor { capacity },
-    10 Slots { count, slotting },
+    10 Slots { count, slot_hash },
     11 Range { splits, ranges_per_node, split_threshold },
     12 List { values },
     13 Layered { levels },
@@ -133,7 +133,7 @@ impl Strategy {
 
     #[must_use]
     pub fn estimate_cost(&self, nodes: u64) -> PlacementCost {
-        let one_by_one =
+        let incremental =
             |change: u64, lookup| PlacementCost { build: nodes * change / 2, change, lookup };
         match self {
             // Populating takes about log(size) random probes per slot.
@@ -141,29 +141,41 @@ impl Strategy {
                 let fill = 40 * u64::from(*size) + nodes;
                 PlacementCost { build: fill, change: fill, lookup: TABLE_LOOKUP }
             }
-            Self::Ring { vnodes, .. } => one_by_one(nodes * u64::from(*vnodes) + CHANGE_OVERHEAD, TABLE_LOOKUP),
+            Self::Ring { vnodes, .. } => {
+                incremental(nodes * u64::from(*vnodes) + CHANGE_OVERHEAD, TABLE_LOOKUP)
+            }
             // Less slack means more full nodes to skip.
             Self::Bounded { vnodes, slack_percent } => {
-                let passed = 1_000 / u64::from(*slack_percent).pow(2).max(1);
-                one_by_one(nodes * u64::from(*vnodes) + CHANGE_OVERHEAD, TABLE_LOOKUP + passed)
+                let skipped_nodes = 1_000 / u64::from(*slack_percent).pow(2).max(1);
+                incremental(
+                    nodes * u64::from(*vnodes) + CHANGE_OVERHEAD,
+                    TABLE_LOOKUP + skipped_nodes,
+                )
             }
-            Self::Rendezvous => one_by_one(nodes + CHANGE_OVERHEAD, nodes + LOOP_OVERHEAD),
-            Self::MultiProbe { probes } => one_by_one(nodes + CHANGE_OVERHEAD, TABLE_LOOKUP * u64::from(*probes) + LOOP_OVERHEAD),
-            Self::Skeleton { .. } | Self::Jump | Self::Anchor { .. } => one_by_one(nodes + CHANGE_OVERHEAD, REHASH_LOOKUP),
-            Self::Slots { count, .. } => one_by_one(2 * u64::from(*count) + CHANGE_OVERHEAD, TABLE_LOOKUP),
+            Self::Rendezvous => incremental(nodes + CHANGE_OVERHEAD, nodes + LOOP_OVERHEAD),
+            Self::MultiProbe { probes } => incremental(
+                nodes + CHANGE_OVERHEAD,
+                TABLE_LOOKUP * u64::from(*probes) + LOOP_OVERHEAD,
+            ),
+            Self::Skeleton { .. } | Self::Jump | Self::Anchor { .. } => {
+                incremental(nodes + CHANGE_OVERHEAD, REHASH_LOOKUP)
+            }
+            Self::Slots { count, .. } => {
+                incremental(2 * u64::from(*count) + CHANGE_OVERHEAD, TABLE_LOOKUP)
+            }
             Self::Modulo
             | Self::ManualRing { .. }
             | Self::Range { .. }
             | Self::List { .. }
             | Self::Layered { .. }
-            | Self::Directory => one_by_one(nodes + CHANGE_OVERHEAD, TABLE_LOOKUP),
+            | Self::Directory => incremental(nodes + CHANGE_OVERHEAD, TABLE_LOOKUP),
         }
     }
 
     /// A 64-bit XXH3 ring.
     #[must_use]
     pub fn ring(vnodes: u32) -> Self {
-        Self::Ring { vnodes, space: HashSpace::Wide(HashFunction::Xxh3) }
+        Self::Ring { vnodes, space: HashSpace::Hash64(HashFunction::Xxh3) }
     }
 
     /// The strategy's name in scenarios.
@@ -172,7 +184,9 @@ impl Strategy {
         match self {
             Self::Modulo => "modulo",
             Self::Ring { space: HashSpace::Ketama, .. } => "ketama",
-            Self::Ring { space: HashSpace::Cassandra | HashSpace::Random, .. } => "cassandra",
+            Self::Ring { space: HashSpace::Cassandra | HashSpace::CassandraRandom, .. } => {
+                "cassandra"
+            }
             Self::Ring { .. } | Self::ManualRing { .. } => "ring",
             Self::Rendezvous => "rendezvous",
             Self::Skeleton { .. } => "skeleton",

@@ -14,10 +14,7 @@ pub struct PartitionTable {
 impl PartitionTable {
     #[must_use]
     pub fn new(partitions: u32) -> Self {
-        Self {
-            partitions: alloc::vec![NO_OWNER; partitions.max(1) as usize],
-            nodes: Vec::new(),
-        }
+        Self { partitions: alloc::vec![NO_OWNER; partitions.max(1) as usize], nodes: Vec::new() }
     }
 
     /// The owner of each partition.
@@ -37,9 +34,9 @@ impl PartitionTable {
         let mut owners = Owners::NONE;
         let Some(first) = self.node(partition) else { return owners };
         owners.add(first);
-        let at = self.nodes.iter().position(|(node, _)| *node == first).unwrap_or(0);
+        let index = self.nodes.iter().position(|(node, _)| *node == first).unwrap_or(0);
         let nodes = self.nodes.iter().map(|(node, _)| *node);
-        for node in nodes.clone().skip(at + 1).chain(nodes) {
+        for node in nodes.clone().skip(index + 1).chain(nodes) {
             if owners.len() >= count.min(self.nodes.len()) {
                 break;
             }
@@ -50,7 +47,7 @@ impl PartitionTable {
 
     /// The node's share of partitions, in millionths.
     #[must_use]
-    pub fn share(&self, node: NodeId) -> u32 {
+    pub fn share_ppm(&self, node: NodeId) -> u32 {
         let owned = self.partitions.iter().filter(|owner| **owner == node).count() as u64;
         (owned * 1_000_000 / self.partitions.len() as u64) as u32
     }
@@ -68,7 +65,7 @@ impl PartitionTable {
 
     pub fn join(&mut self, node: NodeId, weight: u32) {
         match self.nodes.iter_mut().find(|(other, _)| *other == node) {
-            Some(known) => known.1 = weight.max(1),
+            Some(existing) => existing.1 = weight.max(1),
             None => self.nodes.push((node, weight.max(1))),
         }
         self.rebalance();
@@ -91,15 +88,15 @@ impl PartitionTable {
         let quota = |weight: u32| len * u64::from(weight) / total_weight;
         let mut remaining: Vec<u64> = self.nodes.iter().map(|(_, weight)| quota(*weight)).collect();
         let mut order: Vec<usize> = (0..remaining.len()).collect();
-        let remainder = |at: usize| len * u64::from(self.nodes[at].1) % total_weight;
-        order.sort_by(|one, two| (remainder(*two), *one).cmp(&(remainder(*one), *two)));
+        let remainder = |index: usize| len * u64::from(self.nodes[index].1) % total_weight;
+        order.sort_by(|a, b| (remainder(*b), *a).cmp(&(remainder(*a), *b)));
         let leftover = len - remaining.iter().sum::<u64>();
-        for at in order.into_iter().take(leftover as usize) {
-            remaining[at] += 1;
+        for index in order.into_iter().take(leftover as usize) {
+            remaining[index] += 1;
         }
         // Sorted for binary search, since every partition needs a lookup.
         let mut node_indexes: Vec<(NodeId, usize)> =
-            self.nodes.iter().enumerate().map(|(at, (node, _))| (*node, at)).collect();
+            self.nodes.iter().enumerate().map(|(index, (node, _))| (*node, index)).collect();
         node_indexes.sort();
         let mut unassigned = Vec::new();
         let mut last: Option<(NodeId, usize)> = None;
@@ -109,17 +106,17 @@ impl PartitionTable {
                 last = row.ok().map(|row| node_indexes[row]);
             }
             match last {
-                Some((_, at)) if remaining[at] > 0 => remaining[at] -= 1,
+                Some((_, index)) if remaining[index] > 0 => remaining[index] -= 1,
                 _ => unassigned.push(partition),
             }
         }
-        let mut at = 0;
+        let mut index = 0;
         for partition in unassigned {
-            while at + 1 < remaining.len() && remaining[at] == 0 {
-                at += 1;
+            while index + 1 < remaining.len() && remaining[index] == 0 {
+                index += 1;
             }
-            self.partitions[partition] = self.nodes[at].0;
-            remaining[at] = remaining[at].saturating_sub(1);
+            self.partitions[partition] = self.nodes[index].0;
+            remaining[index] = remaining[index].saturating_sub(1);
         }
     }
 }
@@ -136,15 +133,15 @@ mod tests {
         }
         let before = table.clone();
         table.join(NodeId(3), 100);
-        let mut given = [0; 3];
+        let mut donated = [0; 3];
         for (old, new) in before.partitions().iter().zip(table.partitions()) {
             if old != new {
                 assert_eq!(*new, NodeId(3));
-                given[old.0 as usize] += 1;
+                donated[old.0 as usize] += 1;
             }
         }
-        assert_eq!(given.iter().sum::<i32>(), 250);
-        assert!(given.iter().all(|given| (83..=84).contains(given)), "{given:?}");
+        assert_eq!(donated.iter().sum::<i32>(), 250);
+        assert!(donated.iter().all(|donated| (83..=84).contains(donated)), "{donated:?}");
     }
 
     #[test]
@@ -153,7 +150,7 @@ mod tests {
         for (node, weight) in [(0, 100), (1, 100), (2, 200)] {
             table.join(NodeId(node), weight);
         }
-        assert_eq!([0, 1, 2].map(|n| table.share(NodeId(n))), [250_000, 250_000, 500_000]);
+        assert_eq!([0, 1, 2].map(|n| table.share_ppm(NodeId(n))), [250_000, 250_000, 500_000]);
         let before = table.clone();
         table.leave(NodeId(0));
         let moved =

@@ -11,7 +11,7 @@ use shardlab_base::{Duration, NodeId, Time};
 pub struct Hint<T> {
     pub target: NodeId,
     /// Start of the TTL, on a local clock that is monotonic across restarts.
-    pub since: Time,
+    pub ttl_start: Time,
     pub payload: T,
     /// Unique within the store.
     pub id: u64,
@@ -57,7 +57,12 @@ impl<T> HintStore<T> {
     /// Returns the hint's ID, or `None` if the store is full; a rejected hint must not count
     /// towards a quorum. `ttl_start` may lie in the future, so that a hint that does count never
     /// expires.
-    pub fn store(&mut self, target: NodeId, payload: T, (since, now): (Time, Time)) -> Option<u64> {
+    pub fn store(
+        &mut self,
+        target: NodeId,
+        payload: T,
+        (ttl_start, now): (Time, Time),
+    ) -> Option<u64> {
         self.expire(now);
         if self.entries.len() >= self.capacity {
             self.rejected = self.rejected.saturating_add(1);
@@ -65,7 +70,7 @@ impl<T> HintStore<T> {
         }
         let id = self.next_id;
         self.next_id += 1;
-        self.entries.push_back(Hint { target, since, payload, id });
+        self.entries.push_back(Hint { target, ttl_start, payload, id });
         Some(id)
     }
 
@@ -82,16 +87,16 @@ impl<T> HintStore<T> {
 
     /// Replaces a hint's payload, preserving its ID and age.
     pub fn replace(&mut self, id: u64, payload: T) {
-        let at = self.entries.binary_search_by(|hint| hint.id.cmp(&id));
-        if let Some(hint) = at.ok().and_then(|index| self.entries.get_mut(index)) {
+        let position = self.entries.binary_search_by(|hint| hint.id.cmp(&id));
+        if let Some(hint) = position.ok().and_then(|index| self.entries.get_mut(index)) {
             hint.payload = payload;
         }
     }
 
     /// Removes a delivered hint. Returns whether it was still stored.
     pub fn acknowledge(&mut self, id: u64) -> bool {
-        let at = self.entries.binary_search_by(|hint| hint.id.cmp(&id));
-        at.is_ok_and(|index| self.entries.remove(index).is_some())
+        let position = self.entries.binary_search_by(|hint| hint.id.cmp(&id));
+        position.is_ok_and(|index| self.entries.remove(index).is_some())
     }
 
     #[must_use]
@@ -105,9 +110,9 @@ impl<T> HintStore<T> {
     }
 
     fn expire(&mut self, now: Time) {
-        let (before, ttl) = (self.entries.len(), self.ttl);
-        self.entries.retain(|hint| now.since(hint.since) <= ttl);
-        self.expired = self.expired.saturating_add((before - self.entries.len()) as u64);
+        let (previous_len, ttl) = (self.entries.len(), self.ttl);
+        self.entries.retain(|hint| now.since(hint.ttl_start) <= ttl);
+        self.expired = self.expired.saturating_add((previous_len - self.entries.len()) as u64);
     }
 }
 
@@ -120,21 +125,21 @@ mod tests {
     fn restart_preserves_ids_and_ages() {
         let mut hints = HintStore::new(8, Duration(100));
         let ids: Vec<u64> = (0..4)
-            .filter_map(|at| hints.store(NodeId(1), at, (Time(10 * at), Time(10 * at))))
+            .filter_map(|i| hints.store(NodeId(1), i, (Time(10 * i), Time(10 * i))))
             .collect();
         assert!(hints.acknowledge(ids[1]));
         let entries: Vec<Hint<u64>> = hints.iter().cloned().collect();
         let mut restored = HintStore::restored(8, Duration(100), entries.into_iter().rev());
         assert_eq!(restored.store(NodeId(2), 9, (Time(105), Time(105))), Some(ids[3] + 1));
-        let left: Vec<u64> = restored.iter().map(|hint| hint.id).collect();
-        assert_eq!(left, [ids[2], ids[3], ids[3] + 1], "the first hint should have expired");
+        let remaining: Vec<u64> = restored.iter().map(|hint| hint.id).collect();
+        assert_eq!(remaining, [ids[2], ids[3], ids[3] + 1], "the first hint should have expired");
         assert_eq!(restored.expired, 1);
     }
 
     #[test]
     fn matches_bounded_list_with_ttl() {
         // Total hints expired, rejected and acknowledged.
-        let mut counted = [0; 3];
+        let mut coverage = [0; 3];
         for seed in 0..300 {
             let mut rng = Rng::derive(seed, 6);
             let (capacity, ttl) = (rng.between(1, 8) as usize, Duration(rng.between(20, 200)));
@@ -143,12 +148,12 @@ mod tests {
             let (mut now, mut expired, mut rejected) = (Time::ZERO, 0, 0);
             for payload in 0..100_u64 {
                 now += Duration(rng.below(20));
-                let before = model.len();
+                let previous_len = model.len();
                 let node = NodeId(rng.below(3) as u32);
                 match rng.below(3) {
                     0 => {
-                        model.retain(|(_, _, since)| now.since(*since) <= ttl);
-                        expired += (before - model.len()) as u64;
+                        model.retain(|(_, _, ttl_start)| now.since(*ttl_start) <= ttl);
+                        expired += (previous_len - model.len()) as u64;
                         let stored = hints.store(node, payload, (now, now));
                         assert_eq!(stored.is_some(), model.len() < capacity);
                         match stored {
@@ -157,27 +162,27 @@ mod tests {
                         }
                     }
                     1 => {
-                        model.retain(|(_, _, since)| now.since(*since) <= ttl);
-                        expired += (before - model.len()) as u64;
-                        let pending_for: Vec<u64> =
-                            hints.pending_for(node, 2, now).map(|h| h.id).collect();
+                        model.retain(|(_, _, ttl_start)| now.since(*ttl_start) <= ttl);
+                        expired += (previous_len - model.len()) as u64;
+                        let pending_ids: Vec<u64> =
+                            hints.pending_for(node, 2, now).map(|hint| hint.id).collect();
                         let for_node = model.iter().filter(|(_, target, _)| *target == node);
-                        assert!(for_node.take(2).map(|(id, ..)| *id).eq(pending_for));
+                        assert!(for_node.take(2).map(|(id, ..)| *id).eq(pending_ids));
                     }
                     _ => {
                         let id = rng.below(payload + 1);
-                        model.retain(|(known, ..)| *known != id);
-                        let done = hints.acknowledge(id);
-                        assert_eq!(done, model.len() < before);
-                        counted[2] += u64::from(done);
+                        model.retain(|(hint_id, ..)| *hint_id != id);
+                        let acknowledged = hints.acknowledge(id);
+                        assert_eq!(acknowledged, model.len() < previous_len);
+                        coverage[2] += u64::from(acknowledged);
                     }
                 }
                 assert_eq!((hints.len(), hints.is_empty()), (model.len(), model.is_empty()));
             }
             assert_eq!((hints.expired, hints.rejected), (expired, rejected), "seed {seed}");
-            counted[0] += expired;
-            counted[1] += rejected;
+            coverage[0] += expired;
+            coverage[1] += rejected;
         }
-        assert!(counted.iter().all(|count| *count > 100), "{counted:?}");
+        assert!(coverage.iter().all(|count| *count > 100), "{coverage:?}");
     }
 }

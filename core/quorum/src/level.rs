@@ -34,7 +34,7 @@ impl ConsistencyLevel {
 
     #[must_use]
     pub fn from_keyword(keyword: &str) -> Option<Self> {
-        Self::KEYWORDS.iter().find(|(known, _)| *known == keyword).map(|(_, level)| *level)
+        Self::KEYWORDS.iter().find(|(name, _)| *name == keyword).map(|(_, level)| *level)
     }
 
     /// `local` counts the replicas in the coordinator's region. The result may exceed `replicas`,
@@ -74,13 +74,16 @@ mod tests {
         for replicas in 1..=6_usize {
             let sets = |size| (0..1_u32 << replicas).filter(move |set| set.count_ones() == size);
             for (read, write) in (1..=replicas).flat_map(|r| (1..=replicas).map(move |w| (r, w))) {
-                let disjoint =
-                    sets(read as u32).any(|one| sets(write as u32).any(|other| one & other == 0));
+                let disjoint = sets(read as u32)
+                    .any(|read_set| sets(write as u32).any(|write_set| read_set & write_set == 0));
                 assert_eq!(overlaps(read, write, replicas), !disjoint, "{read} {write} {replicas}");
             }
             let quorum = ConsistencyLevel::Quorum.required_responses(replicas, replicas);
             assert!(quorum <= replicas && overlaps(quorum, quorum, replicas));
-            assert!(!overlaps(quorum - 1, quorum - 1, replicas), "a majority should be the smallest self-intersecting quorum");
+            assert!(
+                !overlaps(quorum - 1, quorum - 1, replicas),
+                "a majority should be the smallest self-intersecting quorum"
+            );
         }
     }
 

@@ -31,8 +31,8 @@ impl MerkleTree {
         let depth = depth.min(MAX_DEPTH);
         let leaves = 1 << depth;
         let mut tree = Self { depth, nodes: alloc::vec![0; 2 * leaves] };
-        for at in (1..leaves).rev() {
-            tree.rehash(at);
+        for index in (1..leaves).rev() {
+            tree.rehash(index);
         }
         tree
     }
@@ -71,34 +71,34 @@ impl MerkleTree {
         if self.depth != other.depth {
             return None;
         }
-        let (mut leaves, mut compared, first) = (Vec::new(), 0, 1 << self.depth);
+        let (mut leaves, mut compared, first_leaf) = (Vec::new(), 0, 1 << self.depth);
         let mut stack = alloc::vec![1_usize];
-        while let Some(at) = stack.pop() {
+        while let Some(index) = stack.pop() {
             compared += 1;
-            if self.nodes[at] == other.nodes[at] {
+            if self.nodes[index] == other.nodes[index] {
                 continue;
             }
-            if at >= first {
-                leaves.push((at - first) as u32);
+            if index >= first_leaf {
+                leaves.push((index - first_leaf) as u32);
             } else {
-                stack.extend([2 * at + 1, 2 * at]);
+                stack.extend([2 * index + 1, 2 * index]);
             }
         }
         Some(MerkleDiff { leaves, compared })
     }
 
     fn update(&mut self, position: u64, update: impl FnOnce(u64) -> u64) {
-        let mut at = (1 << self.depth) + self.leaf(position) as usize;
-        self.nodes[at] = update(self.nodes[at]);
-        while at > 1 {
-            at /= 2;
-            self.rehash(at);
+        let mut index = (1 << self.depth) + self.leaf(position) as usize;
+        self.nodes[index] = update(self.nodes[index]);
+        while index > 1 {
+            index /= 2;
+            self.rehash(index);
         }
     }
 
-    fn rehash(&mut self, at: usize) {
-        let (left, right) = (self.nodes[2 * at], self.nodes[2 * at + 1]);
-        self.nodes[at] = mix(mix(left).wrapping_add(right.rotate_left(32)));
+    fn rehash(&mut self, index: usize) {
+        let (left, right) = (self.nodes[2 * index], self.nodes[2 * index + 1]);
+        self.nodes[index] = mix(mix(left).wrapping_add(right.rotate_left(32)));
     }
 }
 
@@ -114,7 +114,7 @@ mod tests {
 
     #[test]
     fn diff_is_exact_and_within_cost_bound() {
-        let mut found = 0;
+        let mut differing_leaves = 0;
         for seed in 0..400 {
             let mut rng = Rng::derive(seed, 5);
             let depth = rng.below(11) as u32;
@@ -140,30 +140,32 @@ mod tests {
                 }
             }
             let differs = |position: &u64| sets[0].get(position) != sets[1].get(position);
-            let all = sets.iter().flat_map(BTreeMap::keys).filter(|position| differs(position));
-            let expected: BTreeSet<u32> = all.map(|position| left.leaf(*position)).collect();
+            let differing_positions =
+                sets.iter().flat_map(BTreeMap::keys).filter(|position| differs(position));
+            let expected: BTreeSet<u32> =
+                differing_positions.map(|position| left.leaf(*position)).collect();
             let difference = left.difference(&right).expect("the trees should have equal depths");
             assert!(expected.iter().eq(&difference.leaves), "seed {seed}");
             let bound = 2 * expected.len() as u32 * depth + 1;
             assert!(difference.compared <= bound, "seed {seed}: {difference:?} above {bound}");
             assert_eq!(left.root() == right.root(), expected.is_empty(), "seed {seed}");
-            found += expected.len();
+            differing_leaves += expected.len();
         }
-        assert!(found > 500, "{found}");
+        assert!(differing_leaves > 500, "{differing_leaves}");
     }
 
     #[test]
     fn tree_is_independent_of_update_order() {
-        let (mut one, mut other) = (MerkleTree::new(6), MerkleTree::new(6));
+        let (mut forward, mut backward) = (MerkleTree::new(6), MerkleTree::new(6));
         for entry in 0..50 {
-            one.add(mix(entry), entry);
-            other.add(mix(49 - entry), 49 - entry);
+            forward.add(mix(entry), entry);
+            backward.add(mix(49 - entry), 49 - entry);
         }
-        other.add(7, 7);
-        assert_ne!(one, other);
-        other.remove(7, 7);
-        assert_eq!(one, other);
-        assert_eq!(one.difference(&MerkleTree::new(5)), None);
+        backward.add(7, 7);
+        assert_ne!(forward, backward);
+        backward.remove(7, 7);
+        assert_eq!(forward, backward);
+        assert_eq!(forward.difference(&MerkleTree::new(5)), None);
         assert_eq!(MerkleTree::new(99).leaf(u64::MAX), (1 << MAX_DEPTH) - 1);
     }
 }

@@ -37,26 +37,29 @@ impl PreferenceList {
             }
         }
         let mut is_replica = alloc::vec![false; visited.len()];
-        for (region, wanted) in replication_factors {
-            let in_region: Vec<usize> =
-                (0..visited.len()).filter(|at| location(visited[*at]).region == *region).collect();
+        for (region, factor) in replication_factors {
+            let in_region: Vec<usize> = (0..visited.len())
+                .filter(|position| location(visited[*position]).region == *region)
+                .collect();
             let (mut racks, mut skipped, mut chosen) = (Vec::new(), Vec::new(), Vec::new());
-            for at in in_region {
-                let rack = location(visited[at]).rack;
+            for position in in_region {
+                let rack = location(visited[position]).rack;
                 if racks.contains(&rack) {
-                    skipped.push(at);
+                    skipped.push(position);
                 } else {
                     racks.push(rack);
-                    chosen.push(at);
+                    chosen.push(position);
                 }
             }
-            for at in chosen.into_iter().chain(skipped).take(*wanted) {
-                is_replica[at] = true;
+            for position in chosen.into_iter().chain(skipped).take(*factor) {
+                is_replica[position] = true;
             }
         }
-        let pick = |wanted: bool| {
-            let selected =
-                visited.iter().zip(&is_replica).filter(move |(_, replica)| **replica == wanted);
+        let pick = |select_replicas: bool| {
+            let selected = visited
+                .iter()
+                .zip(&is_replica)
+                .filter(move |(_, replica)| **replica == select_replicas);
             selected.map(|(node, _)| *node).collect()
         };
         Self { replicas: pick(true), fallbacks: pick(false) }
@@ -65,10 +68,11 @@ impl PreferenceList {
     /// Lists the replicas, pairing each one that is down with a distinct live fallback, if any is
     /// left.
     #[must_use]
-    pub fn sloppy(&self, is_up: impl Fn(NodeId) -> bool) -> Vec<(NodeId, Option<NodeId>)> {
-        let mut spare = self.fallbacks.iter().copied().filter(|node| is_up(*node));
-        let with_fallback =
-            |replica: &NodeId| (*replica, if is_up(*replica) { None } else { spare.next() });
+    pub fn sloppy_targets(&self, is_up: impl Fn(NodeId) -> bool) -> Vec<(NodeId, Option<NodeId>)> {
+        let mut live_fallbacks = self.fallbacks.iter().copied().filter(|node| is_up(*node));
+        let with_fallback = |replica: &NodeId| {
+            (*replica, if is_up(*replica) { None } else { live_fallbacks.next() })
+        };
         self.replicas.iter().map(with_fallback).collect()
     }
 }
@@ -81,7 +85,7 @@ mod tests {
 
     #[test]
     fn placement_matches_greedy_model() {
-        let (mut doubled, mut short) = (0, 0);
+        let (mut reused_racks, mut undersized_regions) = (0, 0);
         for seed in 0..2_000 {
             let mut rng = Rng::derive(seed, 8);
             let nodes = rng.between(1, 12);
@@ -99,41 +103,45 @@ mod tests {
             // Model: repeatedly pick the best remaining node, preferring unused racks, then ring
             // order.
             let mut expected = BTreeSet::new();
-            for (region, wanted) in replication_factors {
-                let mut used = BTreeSet::new();
-                for _ in 0..wanted {
-                    let left = walk.iter().enumerate().filter(|(_, node)| {
+            for (region, factor) in replication_factors {
+                let mut used_racks = BTreeSet::new();
+                for _ in 0..factor {
+                    let candidates = walk.iter().enumerate().filter(|(_, node)| {
                         location(**node).region == region && !expected.contains(*node)
                     });
-                    let best =
-                        left.min_by_key(|(at, node)| (used.contains(&location(**node).rack), *at));
+                    let best = candidates.min_by_key(|(position, node)| {
+                        (used_racks.contains(&location(**node).rack), *position)
+                    });
                     let Some((_, node)) = best else {
-                        short += 1;
+                        undersized_regions += 1;
                         break;
                     };
-                    doubled += usize::from(!used.insert(location(*node).rack));
+                    reused_racks += usize::from(!used_racks.insert(location(*node).rack));
                     expected.insert(*node);
                 }
             }
             assert_eq!(preference.replicas.iter().copied().collect::<BTreeSet<_>>(), expected);
             assert_eq!(preference.replicas.len(), expected.len(), "seed {seed}: duplicate replica");
-            let first = |node: &NodeId| walk.iter().position(|visited| visited == node);
-            for row in [&preference.replicas, &preference.fallbacks] {
-                assert!(row.is_sorted_by_key(first), "seed {seed}: not in ring order");
+            let ring_position = |node: &NodeId| walk.iter().position(|visited| visited == node);
+            for list in [&preference.replicas, &preference.fallbacks] {
+                assert!(list.is_sorted_by_key(ring_position), "seed {seed}: not in ring order");
             }
             let visited: BTreeSet<NodeId> = walk.iter().copied().collect();
             assert_eq!(preference.replicas.len() + preference.fallbacks.len(), visited.len());
         }
-        assert!(doubled > 100 && short > 100, "{doubled} reused racks, {short} undersized regions");
+        assert!(
+            reused_racks > 100 && undersized_regions > 100,
+            "{reused_racks} reused racks, {undersized_regions} undersized regions"
+        );
     }
 
     #[test]
     fn each_fallback_is_used_once() {
         let location = |_| NodeLocation::default();
         let preference = PreferenceList::from_ring_walk((0..5).map(NodeId), location, &[(0, 3)]);
-        let targets = preference.sloppy(|node| node.0 > 1 && node.0 != 3);
+        let targets = preference.sloppy_targets(|node| node.0 > 1 && node.0 != 3);
         let expected = [(NodeId(0), Some(NodeId(4))), (NodeId(1), None), (NodeId(2), None)];
         assert_eq!(targets, expected);
-        assert!(preference.sloppy(|_| true).iter().all(|(_, other)| other.is_none()));
+        assert!(preference.sloppy_targets(|_| true).iter().all(|(_, fallback)| fallback.is_none()));
     }
 }

@@ -56,11 +56,11 @@ impl<V: Clone> QuorumTracker<V> {
     #[must_use]
     pub fn status(&self) -> QuorumStatus {
         let successes = self.responses().count();
-        let open =
+        let pending =
             self.replicas.values().filter(|response| matches!(response, Response::Pending)).count();
         if successes >= self.required {
             QuorumStatus::Reached
-        } else if successes + open < self.required {
+        } else if successes + pending < self.required {
             QuorumStatus::Unreachable
         } else {
             QuorumStatus::Pending
@@ -78,18 +78,18 @@ impl<V: Clone> QuorumTracker<V> {
     /// The merge of all responses.
     #[must_use]
     pub fn merged(&self) -> Siblings<V> {
-        let mut all = Siblings::default();
+        let mut merged = Siblings::default();
         for (_, siblings) in self.responses() {
-            all.merge(siblings);
+            merged.merge(siblings);
         }
-        all
+        merged
     }
 
     /// Responders that need read repair with `merged()`.
     #[must_use]
     pub fn stale_replicas(&self) -> Vec<NodeId> {
-        let all = self.merged();
-        let is_stale = |siblings: &Siblings<V>| siblings.clone().merge(&all);
+        let merged = self.merged();
+        let is_stale = |siblings: &Siblings<V>| siblings.clone().merge(&merged);
         self.responses().filter(|(_, siblings)| is_stale(siblings)).map(|(node, _)| node).collect()
     }
 
@@ -111,7 +111,7 @@ mod tests {
 
     #[test]
     fn ignores_duplicate_and_unsolicited_responses() {
-        let mut seen = [0; 3];
+        let mut status_counts = [0; 3];
         for seed in 0..2_000 {
             let mut rng = Rng::derive(seed, 3);
             let (nodes, required) = (rng.between(1, 5) as u32, rng.between(1, 6) as usize);
@@ -137,10 +137,10 @@ mod tests {
                 };
                 assert_eq!(status, expected, "seed {seed}");
                 assert_eq!(tracker.pending().len(), nodes as usize - model.len());
-                seen[status as usize] += 1;
+                status_counts[status as usize] += 1;
             }
         }
-        assert!(seen.iter().all(|count| *count > 100), "{seen:?}");
+        assert!(status_counts.iter().all(|count| *count > 100), "{status_counts:?}");
     }
 
     #[test]
@@ -149,25 +149,26 @@ mod tests {
         for seed in 0..500 {
             let mut rng = Rng::derive(seed, 4);
             let mut replicas: Vec<Siblings<u32>> = alloc::vec![Siblings::default(); 3];
-            let mut known: Vec<BTreeSet<u32>> = alloc::vec![BTreeSet::new(); 3];
+            let mut received_writes: Vec<BTreeSet<u32>> = alloc::vec![BTreeSet::new(); 3];
             for write in 0..rng.below(5) as u32 {
-                let mut one = Siblings::default();
-                one.write(&VersionVector::default(), Actor(u64::from(write)), write);
-                for at in 0..3 {
+                let mut update = Siblings::default();
+                update.write(&VersionVector::default(), Actor(u64::from(write)), write);
+                for index in 0..3 {
                     if rng.bernoulli(500_000) {
-                        replicas[at].merge(&one);
-                        known[at].insert(write);
+                        replicas[index].merge(&update);
+                        received_writes[index].insert(write);
                     }
                 }
             }
             let mut tracker = QuorumTracker::new((0..3).map(NodeId), 2);
-            for (at, replica) in replicas.iter().enumerate() {
-                tracker.record_response(NodeId(at as u32), replica.clone());
+            for (index, replica) in replicas.iter().enumerate() {
+                tracker.record_response(NodeId(index as u32), replica.clone());
             }
-            let all: BTreeSet<u32> = known.iter().flatten().copied().collect();
-            assert!(all.iter().copied().eq(tracker.merged().sorted()));
-            let lacking = (0..3).filter(|at| known[*at as usize] != all).map(NodeId);
-            assert!(lacking.eq(tracker.stale_replicas()), "seed {seed}");
+            let merged: BTreeSet<u32> = received_writes.iter().flatten().copied().collect();
+            assert!(merged.iter().copied().eq(tracker.merged().sorted_values()));
+            let expected_stale =
+                (0..3).filter(|index| received_writes[*index as usize] != merged).map(NodeId);
+            assert!(expected_stale.eq(tracker.stale_replicas()), "seed {seed}");
             for node in tracker.stale_replicas() {
                 assert!(replicas[node.index()].merge(&tracker.merged()));
                 repaired += 1;

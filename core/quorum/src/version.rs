@@ -24,7 +24,7 @@ pub struct Actor(pub u64);
 pub struct Dot {
     pub actor: Actor,
     /// Per-actor counter, starting at 1.
-    pub count: u64,
+    pub counter: u64,
 }
 
 /// A causal context: covers each actor's dots up to a counter.
@@ -35,12 +35,12 @@ impl VersionVector {
     /// The actor's highest known counter, or 0.
     #[must_use]
     pub fn counter(&self, actor: Actor) -> u64 {
-        self.find(actor).map_or(0, |at| self.0[at].count)
+        self.find(actor).map_or(0, |index| self.0[index].counter)
     }
 
     #[must_use]
     pub fn covers(&self, dot: Dot) -> bool {
-        dot.count <= self.counter(dot.actor)
+        dot.counter <= self.counter(dot.actor)
     }
 
     /// Whether every dot covered by `other` is covered by `self`.
@@ -52,8 +52,8 @@ impl VersionVector {
     /// Advances the actor's counter to cover `dot`.
     pub fn observe(&mut self, dot: Dot) {
         match self.find(dot.actor) {
-            Ok(at) => self.0[at].count = self.0[at].count.max(dot.count),
-            Err(at) => self.0.insert(at, dot),
+            Ok(index) => self.0[index].counter = self.0[index].counter.max(dot.counter),
+            Err(index) => self.0.insert(index, dot),
         }
     }
 
@@ -108,22 +108,22 @@ impl<V: Clone> Siblings<V> {
     }
 
     /// Applies a write with the actor's next locally known counter. Returns `None` on overflow.
-    pub fn write(&mut self, seen: &VersionVector, actor: Actor, value: V) -> Option<Dot> {
-        let known = self.context.counter(actor).max(seen.counter(actor));
-        let dot = Dot { actor, count: known.checked_add(1)? };
-        self.apply(seen, dot, value);
+    pub fn write(&mut self, context: &VersionVector, actor: Actor, value: V) -> Option<Dot> {
+        let last_counter = self.context.counter(actor).max(context.counter(actor));
+        let dot = Dot { actor, counter: last_counter.checked_add(1)? };
+        self.apply(context, dot, value);
         Some(dot)
     }
 
     /// Applies a write with the writer's causal `context`. Returns false, changing nothing, if
     /// `dot` is already covered.
-    pub fn apply(&mut self, seen: &VersionVector, dot: Dot, value: V) -> bool {
+    pub fn apply(&mut self, context: &VersionVector, dot: Dot, value: V) -> bool {
         if self.context.covers(dot) {
             return false;
         }
         let mut write = Self::default();
-        write.context.join(seen);
-        write.context.observe(Dot { count: dot.count - 1, ..dot });
+        write.context.join(context);
+        write.context.observe(Dot { counter: dot.counter - 1, ..dot });
         write.context.observe(dot);
         write.put(dot, value);
         self.merge(&write)
@@ -135,15 +135,15 @@ impl<V: Clone> Siblings<V> {
         // and may be retried at another coordinator.
         let before = self.values.len();
         self.values.retain(|(dot, _)| other.contains(*dot) || !other.context.covers(*dot));
-        let mut is_new = self.values.len() < before || !self.context.includes(&other.context);
+        let mut changed = self.values.len() < before || !self.context.includes(&other.context);
         for (dot, value) in &other.values {
             if !self.context.covers(*dot) {
                 self.put(*dot, value.clone());
-                is_new = true;
+                changed = true;
             }
         }
         self.context.join(&other.context);
-        is_new
+        changed
     }
 
     /// Last write wins: silently discards all but the highest-ranked value. All replicas must use
@@ -154,24 +154,24 @@ impl<V: Clone> Siblings<V> {
     /// would diverge.
     pub fn resolve_lww<K: Ord>(&mut self, rank: impl Fn(&V) -> K) {
         let ranked = self.values.iter().map(|(dot, value)| (rank(value), *dot));
-        let Some((_, last)) = ranked.max() else { return };
-        self.values.retain(|(dot, _)| *dot == last);
+        let Some((_, winner)) = ranked.max() else { return };
+        self.values.retain(|(dot, _)| *dot == winner);
     }
 
     #[must_use]
     pub fn contains(&self, dot: Dot) -> bool {
-        self.values.binary_search_by(|(known, _)| known.cmp(&dot)).is_ok()
+        self.values.binary_search_by(|(stored, _)| stored.cmp(&dot)).is_ok()
     }
 
     fn put(&mut self, dot: Dot, value: V) {
-        if let Err(at) = self.values.binary_search_by(|(known, _)| known.cmp(&dot)) {
-            self.values.insert(at, (dot, value));
+        if let Err(index) = self.values.binary_search_by(|(stored, _)| stored.cmp(&dot)) {
+            self.values.insert(index, (dot, value));
         }
     }
 
     /// The sorted values without dots, for comparing replicas.
     #[must_use]
-    pub fn sorted(&self) -> Vec<V>
+    pub fn sorted_values(&self) -> Vec<V>
     where
         V: Ord,
     {
@@ -192,8 +192,9 @@ mod tests {
 
     /// The writes that are in no other write's causal history.
     fn maximal_writes(writes: &BTreeSet<u32>, histories: &Histories) -> BTreeSet<u32> {
-        let seen = |write: &u32| writes.iter().any(|other| histories[other].contains(write));
-        writes.iter().copied().filter(|write| !seen(write)).collect()
+        let is_superseded =
+            |write: &u32| writes.iter().any(|other| histories[other].contains(write));
+        writes.iter().copied().filter(|write| !is_superseded(write)).collect()
     }
 
     fn causal_past(writes: &BTreeSet<u32>, histories: &Histories) -> BTreeSet<u32> {
@@ -215,35 +216,39 @@ mod tests {
             let mut model: Vec<BTreeSet<u32>> = alloc::vec![BTreeSet::new(); 3];
             let mut clients = alloc::vec![(VersionVector::default(), BTreeSet::new()); 3];
             for write in 0..40 {
-                let (at, client) = (rng.below(3) as usize, rng.below(3) as usize);
+                let (index, client) = (rng.below(3) as usize, rng.below(3) as usize);
                 match rng.below(3) {
                     0 => {
-                        let (seen, known) = &clients[client];
-                        let dot = Dot { actor: Actor(client as u64), count: u64::from(write) + 1 };
-                        assert!(replicas[at].apply(seen, dot, write));
-                        histories.insert(write, known.clone());
+                        let (context, history) = &clients[client];
+                        let dot =
+                            Dot { actor: Actor(client as u64), counter: u64::from(write) + 1 };
+                        assert!(replicas[index].apply(context, dot, write));
+                        histories.insert(write, history.clone());
                         clients[client].0.observe(dot);
                         clients[client].1.insert(write);
-                        model[at].insert(write);
-                        let left = maximal_writes(&model[at], &histories);
-                        superseded += model[at].len() - left.len();
-                        model[at] = left;
+                        model[index].insert(write);
+                        let surviving = maximal_writes(&model[index], &histories);
+                        superseded += model[index].len() - surviving.len();
+                        model[index] = surviving;
                     }
                     1 => {
-                        let other = replicas[(at + 1) % 3].clone();
-                        replicas[at].merge(&other);
-                        let both: BTreeSet<u32> =
-                            model[at].union(&model[(at + 1) % 3]).copied().collect();
-                        model[at] = maximal_writes(&both, &histories);
+                        let other = replicas[(index + 1) % 3].clone();
+                        replicas[index].merge(&other);
+                        let combined: BTreeSet<u32> =
+                            model[index].union(&model[(index + 1) % 3]).copied().collect();
+                        model[index] = maximal_writes(&combined, &histories);
                     }
                     _ => {
                         // A read extends the client's context.
-                        clients[client].0.join(replicas[at].context());
-                        clients[client].1.extend(causal_past(&model[at], &histories));
+                        clients[client].0.join(replicas[index].context());
+                        clients[client].1.extend(causal_past(&model[index], &histories));
                     }
                 }
-                assert!(model[at].iter().copied().eq(replicas[at].sorted()), "seed {seed}");
-                max_siblings = max_siblings.max(replicas[at].values().len());
+                assert!(
+                    model[index].iter().copied().eq(replicas[index].sorted_values()),
+                    "seed {seed}"
+                );
+                max_siblings = max_siblings.max(replicas[index].values().len());
             }
         }
         assert!(
@@ -258,18 +263,18 @@ mod tests {
             let mut rng = Rng::derive(seed, 2);
             let mut replicas: Vec<Siblings<u32>> = alloc::vec![Siblings::default(); 3];
             for write in 0..12 {
-                let (at, from) = (rng.below(3) as usize, rng.below(3) as usize);
-                let seen = if rng.bernoulli(500_000) {
+                let (index, from) = (rng.below(3) as usize, rng.below(3) as usize);
+                let context = if rng.bernoulli(500_000) {
                     replicas[from].context().clone()
                 } else {
                     VersionVector::default()
                 };
-                replicas[at].write(&seen, Actor(at as u64), write);
+                replicas[index].write(&context, Actor(index as u64), write);
             }
             let merged = |order: [usize; 4]| {
                 let mut all = Siblings::default();
-                for at in order {
-                    all.merge(&replicas[at]);
+                for index in order {
+                    all.merge(&replicas[index]);
                 }
                 all
             };
@@ -282,49 +287,52 @@ mod tests {
 
     #[test]
     fn retried_write_is_not_duplicated_or_resurrected() {
-        let (empty, dot) = (VersionVector::default(), Dot { actor: Actor(1), count: 1 });
+        let (empty, dot) = (VersionVector::default(), Dot { actor: Actor(1), counter: 1 });
         let mut replicas: Vec<Siblings<u32>> = alloc::vec![Siblings::default(); 3];
         for replica in &mut replicas {
             assert!(replica.apply(&empty, dot, 1) && !replica.apply(&empty, dot, 1));
         }
         let other = replicas[1].clone();
         assert!(!replicas[0].merge(&other));
-        assert_eq!(replicas[0].sorted(), [1]);
+        assert_eq!(replicas[0].sorted_values(), [1]);
         // The write is superseded, then retried.
-        let seen = replicas[0].context().clone();
-        assert!(replicas[0].apply(&seen, Dot { actor: Actor(2), count: 1 }, 2));
+        let context = replicas[0].context().clone();
+        assert!(replicas[0].apply(&context, Dot { actor: Actor(2), counter: 1 }, 2));
         assert!(!replicas[0].apply(&empty, dot, 1));
         // At another replica, the actor's next write arrives first.
-        let mut late = Siblings::default();
-        assert!(late.apply(&empty, Dot { actor: Actor(1), count: 2 }, 3));
-        assert!(!late.apply(&empty, dot, 1));
-        assert!(replicas[0].merge(&late));
-        assert_eq!(replicas[0].sorted(), [2, 3]);
+        let mut reordered = Siblings::default();
+        assert!(reordered.apply(&empty, Dot { actor: Actor(1), counter: 2 }, 3));
+        assert!(!reordered.apply(&empty, dot, 1));
+        assert!(replicas[0].merge(&reordered));
+        assert_eq!(replicas[0].sorted_values(), [2, 3]);
     }
 
     #[test]
     fn equal_contexts_with_different_values_converge() {
-        let (empty, delete) = (VersionVector::default(), Dot { actor: Actor(2), count: 1 });
-        let mut one = Siblings::default();
-        one.write(&empty, Actor(1), 1);
-        let (seen, mut two) = (one.context().clone(), one.clone());
+        let (empty, delete) = (VersionVector::default(), Dot { actor: Actor(2), counter: 1 });
+        let mut replica_a = Siblings::default();
+        replica_a.write(&empty, Actor(1), 1);
+        let (context, mut replica_b) = (replica_a.context().clone(), replica_a.clone());
         // The delete is tried at two coordinators; only one has seen the value.
-        assert!(one.apply(&seen, delete, 0) && two.apply(&empty, delete, 0));
-        assert_eq!(one.context(), two.context());
-        assert!(!one.clone().merge(&two) && two.merge(&one));
-        assert_eq!((one.sorted(), two.sorted()), (alloc::vec![0], alloc::vec![0]));
+        assert!(replica_a.apply(&context, delete, 0) && replica_b.apply(&empty, delete, 0));
+        assert_eq!(replica_a.context(), replica_b.context());
+        assert!(!replica_a.clone().merge(&replica_b) && replica_b.merge(&replica_a));
+        assert_eq!(
+            (replica_a.sorted_values(), replica_b.sorted_values()),
+            (alloc::vec![0], alloc::vec![0])
+        );
     }
 
     #[test]
     fn siblings_are_bounded_by_client_count() {
-        let (mut replica, mut seen) =
+        let (mut replica, mut contexts) =
             (Siblings::default(), [VersionVector::default(), VersionVector::default()]);
         for round in 0..100_u32 {
             let client = round as usize % 2;
-            replica.write(&seen[client], Actor(client as u64), round);
+            replica.write(&contexts[client], Actor(client as u64), round);
             assert!(replica.values().len() <= 2);
             // Each client reads before the other's next write.
-            seen[client] = replica.context().clone();
+            contexts[client] = replica.context().clone();
         }
     }
 
@@ -335,11 +343,11 @@ mod tests {
             replica.write(&VersionVector::default(), Actor(value), value);
         }
         replica.resolve_lww(|value| *value);
-        assert_eq!(replica.sorted(), [9]);
-        let mut end = VersionVector::default();
-        end.observe(Dot { actor: Actor(1), count: u64::MAX });
-        assert_eq!(replica.write(&end, Actor(1), 5), None);
-        assert_eq!(replica.sorted(), [9]);
+        assert_eq!(replica.sorted_values(), [9]);
+        let mut exhausted = VersionVector::default();
+        exhausted.observe(Dot { actor: Actor(1), counter: u64::MAX });
+        assert_eq!(replica.write(&exhausted, Actor(1), 5), None);
+        assert_eq!(replica.sorted_values(), [9]);
     }
 
     /// A last-write-wins timestamp and a write id.
@@ -354,26 +362,31 @@ mod tests {
         for seed in 0..1_000 {
             let mut rng = Rng::derive(seed, 9);
             let mut replicas: Vec<Siblings<Ranked>> = alloc::vec![Siblings::default(); 3];
-            let mut known: Vec<BTreeMap<Dot, u64>> = alloc::vec![BTreeMap::new(); 3];
-            let mut last = [0; 3];
+            let mut received_writes: Vec<BTreeMap<Dot, u64>> = alloc::vec![BTreeMap::new(); 3];
+            let mut clocks = [0; 3];
             for write in 0..30 {
-                let (at, from) = (rng.below(3) as usize, rng.below(3) as usize);
+                let (index, from) = (rng.below(3) as usize, rng.below(3) as usize);
                 if rng.bernoulli(500_000) {
                     // Skewed timestamps with frequent ties, monotonic per actor.
-                    last[at] += rng.below(3);
-                    let value = (last[at], write);
-                    let dot =
-                        replicas[at].write(&VersionVector::default(), Actor(at as u64), value);
-                    known[at].insert(dot.expect("the counter should not overflow"), value.0);
+                    clocks[index] += rng.below(3);
+                    let value = (clocks[index], write);
+                    let dot = replicas[index].write(
+                        &VersionVector::default(),
+                        Actor(index as u64),
+                        value,
+                    );
+                    received_writes[index]
+                        .insert(dot.expect("the counter should not overflow"), value.0);
                 } else {
-                    let (other, more) = (replicas[from].clone(), known[from].clone());
-                    replicas[at].merge(&other);
-                    known[at].extend(more);
+                    let (other, other_writes) =
+                        (replicas[from].clone(), received_writes[from].clone());
+                    replicas[index].merge(&other);
+                    received_writes[index].extend(other_writes);
                 }
-                replicas[at].resolve_lww(rank);
-                let last = known[at].iter().map(|(dot, rank)| (*rank, *dot)).max();
-                let held = replicas[at].values().iter().map(|(dot, value)| (value.0, *dot));
-                assert!(held.eq(last), "seed {seed}");
+                replicas[index].resolve_lww(rank);
+                let expected = received_writes[index].iter().map(|(dot, rank)| (*rank, *dot)).max();
+                let stored = replicas[index].values().iter().map(|(dot, value)| (value.0, *dot));
+                assert!(stored.eq(expected), "seed {seed}");
             }
         }
     }
@@ -385,18 +398,21 @@ mod tests {
         origin.write(&empty, first, (9, 1));
         let mut concurrent = Siblings::default();
         concurrent.write(&empty, second, (7, 2));
-        let mut one = origin.clone();
-        one.merge(&concurrent);
-        one.resolve_lww(rank);
+        let mut replica_a = origin.clone();
+        replica_a.merge(&concurrent);
+        replica_a.resolve_lww(rank);
         // A causally later write has a lower timestamp.
-        let seen = origin.context().clone();
-        origin.write(&seen, first, (5, 3));
-        let mut two = origin.clone();
-        for (replica, other) in [(&mut one, &origin), (&mut two, &concurrent)] {
+        let context = origin.context().clone();
+        origin.write(&context, first, (5, 3));
+        let mut replica_b = origin.clone();
+        for (replica, other) in [(&mut replica_a, &origin), (&mut replica_b, &concurrent)] {
             replica.merge(other);
             replica.resolve_lww(rank);
         }
-        assert_eq!(one.context(), two.context());
-        assert_eq!((one.sorted(), two.sorted()), (alloc::vec![(5, 3)], alloc::vec![(7, 2)]));
+        assert_eq!(replica_a.context(), replica_b.context());
+        assert_eq!(
+            (replica_a.sorted_values(), replica_b.sorted_values()),
+            (alloc::vec![(5, 3)], alloc::vec![(7, 2)])
+        );
     }
 }

@@ -37,13 +37,13 @@ pub struct Replica<A: App> {
     options: A::Options,
     applied: Index,
     /// Index of the latest snapshot.
-    compacted: Index,
+    snapshot_index: Index,
 }
 
 impl<A: App> Replica<A> {
     #[must_use]
     pub fn new(node: Node<A>, state: A::State, options: A::Options) -> Self {
-        Self { node, state, options, applied: Index(0), compacted: Index(0) }
+        Self { node, state, options, applied: Index(0), snapshot_index: Index(0) }
     }
 
     #[must_use]
@@ -73,10 +73,10 @@ impl<A: App> Replica<A> {
 
     /// Restores the state from a newly installed snapshot. Returns whether there was one.
     pub fn restore(&mut self) -> bool {
-        let Some(snapshot) = self.node.next_installed() else { return false };
+        let Some(snapshot) = self.node.take_unapplied_snapshot() else { return false };
         self.state.clone_from(&snapshot.state);
         self.applied = snapshot.last_included.index;
-        self.compacted = snapshot.last_included.index;
+        self.snapshot_index = snapshot.last_included.index;
         true
     }
 
@@ -97,7 +97,7 @@ impl<A: App> Replica<A> {
     /// Unapplied entries always stay.
     pub fn maybe_compact(&mut self, max_log_bytes: u64, ctx: &mut NodeContext<'_, A>) {
         // The entries retained for slow followers must not trigger the next snapshot immediately.
-        let applied_since_snapshot = self.applied.0.saturating_sub(self.compacted.0);
+        let applied_since_snapshot = self.applied.0.saturating_sub(self.snapshot_index.0);
         if self.node.log().bytes() > max_log_bytes
             && applied_since_snapshot > self.node.config().retained_entries
             && !self.node.is_log_needed(ctx.now)
@@ -109,7 +109,7 @@ impl<A: App> Replica<A> {
     /// Compacts the log: replaces the applied entries with a snapshot of the state.
     #[inline(never)]
     pub fn compact(&mut self, ctx: &mut NodeContext<'_, A>) {
-        self.compacted = self.applied;
+        self.snapshot_index = self.applied;
         let state = A::snapshot_state(&self.state, &self.options);
         self.node.compact(self.applied, state, ctx);
     }

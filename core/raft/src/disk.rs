@@ -94,24 +94,28 @@ impl<P: Payload> Durable<P> {
                 data_lost = true;
             }
         }
-        let covered =
+        let snapshot_last =
             disk.snapshot.as_ref().map_or(EntryId::default(), |snapshot| snapshot.last_included);
-        if entries.first().is_some_and(|index| *index <= covered.index) && disk.log.contains(covered) {
-            disk.log.compact(covered.index);
+        if entries.first().is_some_and(|index| *index <= snapshot_last.index)
+            && disk.log.contains(snapshot_last)
+        {
+            disk.log.compact(snapshot_last.index);
         }
-        if let Some(first_corrupt) = entries.into_iter().find(|index| disk.log.get(*index).is_some()) {
-            data_lost |= first_corrupt > covered.index;
+        if let Some(first_corrupt) =
+            entries.into_iter().find(|index| disk.log.get(*index).is_some())
+        {
+            data_lost |= first_corrupt > snapshot_last.index;
             disk.log.truncate(first_corrupt.prev());
         }
-        if !disk.log.contains(covered) {
+        if !disk.log.contains(snapshot_last) {
             // The remaining log does not reach the snapshot.
-            disk.log.reset(covered);
+            disk.log.reset(snapshot_last);
             needs_rewrite = true;
         }
         // A vote in this term may have been lost in the crash, but then it was never sent.
-        let last = disk.log.last().term;
-        if last > disk.hard_state.term {
-            disk.hard_state = HardState { term: last, vote: None };
+        let last_term = disk.log.last().term;
+        if last_term > disk.hard_state.term {
+            disk.hard_state = HardState { term: last_term, vote: None };
             needs_rewrite = true;
         }
         Recovered { durable: disk, data_lost, needs_rewrite }
@@ -145,8 +149,8 @@ impl<P: Payload> Durable<P> {
         match rng.below(records) {
             record if record < entries => {
                 let index = Index(self.log.base().index.0 + 1 + record);
-                if let Err(at) = self.corruption.entries.binary_search(&index) {
-                    self.corruption.entries.insert(at, index);
+                if let Err(position) = self.corruption.entries.binary_search(&index) {
+                    self.corruption.entries.insert(position, index);
                 }
             }
             record if record < entries + snapshots => self.corruption.snapshot = true,
@@ -181,8 +185,12 @@ impl<P: Payload> Write<P> {
     pub fn bytes(&self) -> u64 {
         match self {
             Self::HardState(_) | Self::SetReplicaId(_) => METADATA_BYTES,
-            Self::Append { entries, .. } => METADATA_BYTES + entries.iter().map(Entry::bytes).sum::<u64>(),
-            Self::Install(_, snapshot) | Self::Compact(snapshot, _) => METADATA_BYTES + snapshot.bytes(),
+            Self::Append { entries, .. } => {
+                METADATA_BYTES + entries.iter().map(Entry::bytes).sum::<u64>()
+            }
+            Self::Install(_, snapshot) | Self::Compact(snapshot, _) => {
+                METADATA_BYTES + snapshot.bytes()
+            }
             // The snapshot is not rewritten.
             Self::Reset(disk) => METADATA_BYTES + disk.log.bytes(),
             Self::Batch(writes) => writes.iter().map(Self::bytes).sum(),
@@ -210,7 +218,7 @@ impl<P: Payload> Write<P> {
                 if durable.log.contains(prev) {
                     durable.log.truncate(prev.index);
                     durable.log.append(&entries);
-                    durable.corruption.entries.retain(|at| *at <= prev.index);
+                    durable.corruption.entries.retain(|index| *index <= prev.index);
                 }
             }
             Self::Install(hard_state, snapshot) => {
@@ -276,6 +284,6 @@ impl<P: Payload> Durable<P> {
     fn compact(&mut self, upto: Index) {
         self.log.compact(upto);
         let base = self.log.base().index;
-        self.corruption.entries.retain(|at| *at > base);
+        self.corruption.entries.retain(|index| *index > base);
     }
 }

@@ -31,18 +31,18 @@ pub fn format_membership(members: &Membership, nodes: &NodeTable) -> String {
 }
 
 #[must_use]
-pub fn message<P: Payload>(msg: &Message<P>) -> String {
+pub fn describe_message<P: Payload>(msg: &Message<P>) -> String {
     let term = msg.term.0;
     match &msg.body {
-        Body::RequestVote { pre: true, last, .. } => {
+        Body::RequestVote { pre_vote: true, last, .. } => {
             format!("pre-vote request for term {term}, last entry {last}")
         }
         Body::RequestVote { last, forced, .. } => {
             let reason = if *forced { " (leadership transfer)" } else { "" };
             format!("vote request for term {term}{reason}, last entry {last}")
         }
-        Body::Vote { granted: true, pre } => {
-            format!("{} granted for term {term}", if *pre { "pre-vote" } else { "vote" })
+        Body::Vote { granted: true, pre_vote } => {
+            format!("{} granted for term {term}", if *pre_vote { "pre-vote" } else { "vote" })
         }
         Body::Vote { .. } => format!("vote denied, term {term}"),
         Body::Append { prev, entries, commit, .. } => match entries.len() {
@@ -80,12 +80,14 @@ pub fn message<P: Payload>(msg: &Message<P>) -> String {
         Body::TimeoutNow => String::from("start an election now (leadership transfer)"),
         Body::ReadIndex { .. } => String::from("read index request"),
         Body::ReadIndexReply { index: Some(index), .. } => format!("read index {}", index.0),
-        Body::ReadIndexReply { index: None, .. } => String::from("read index request rejected: not the leader"),
+        Body::ReadIndexReply { index: None, .. } => {
+            String::from("read index request rejected: not the leader")
+        }
     }
 }
 
 #[must_use]
-pub fn timer(kind: Timer) -> &'static str {
+pub fn describe_timer(kind: Timer) -> &'static str {
     match kind {
         Timer::Election => "election timeout",
         Timer::Heartbeat => "heartbeat due",
@@ -97,12 +99,12 @@ pub fn timer(kind: Timer) -> &'static str {
 
 /// The lane, label and description of a trace event.
 #[must_use]
-pub fn note<P: Payload>(
-    note: &RaftEvent<P>,
+pub fn describe_event<P: Payload>(
+    event: &RaftEvent<P>,
     nodes: &NodeTable,
 ) -> (TimelineLane, &'static str, String) {
     let name = |node: NodeId| nodes.name(node);
-    match note {
+    match event {
         RaftEvent::RoleChanged { role, term, last } => {
             let lane = if *role == Role::Follower {
                 TimelineLane::Network
@@ -134,11 +136,9 @@ pub fn note<P: Payload>(
             "truncated",
             format!("truncates its log after entry {}", after.0),
         ),
-        RaftEvent::Committed { upto, .. } => (
-            TimelineLane::Network,
-            "committed",
-            format!("advances its commit index to {}", upto.0),
-        ),
+        RaftEvent::Committed { upto, .. } => {
+            (TimelineLane::Network, "committed", format!("advances its commit index to {}", upto.0))
+        }
         RaftEvent::Compacted { last_included, bytes } => (
             TimelineLane::Protocol,
             "compacted",
@@ -154,9 +154,11 @@ pub fn note<P: Payload>(
             "members",
             format!("membership as of entry {}: {}", index.0, format_membership(members, nodes)),
         ),
-        RaftEvent::Transferring { to } => {
-            (TimelineLane::Protocol, "transferring", format!("transfers leadership to {}", name(*to)))
-        }
+        RaftEvent::Transferring { to } => (
+            TimelineLane::Protocol,
+            "transferring",
+            format!("transfers leadership to {}", name(*to)),
+        ),
         RaftEvent::TransferAborted => {
             let text = "aborts the leadership transfer and remains leader";
             (TimelineLane::Protocol, "transfer-aborted", String::from(text))
@@ -190,10 +192,7 @@ pub fn note<P: Payload>(
         RaftEvent::CommitConflict { after } => (
             TimelineLane::Protocol,
             "commit-conflict",
-            format!(
-                "halts: committed entry {} conflicts with the leader's log",
-                after.0 + 1
-            ),
+            format!("halts: committed entry {} conflicts with the leader's log", after.0 + 1),
         ),
         RaftEvent::SnapshotSent { to, last_included, bytes } => (
             TimelineLane::Protocol,
@@ -205,8 +204,8 @@ pub fn note<P: Payload>(
 
 /// The scenario keyword that matches a trace event, if any.
 #[must_use]
-pub fn event_keyword<P: Payload>(note: &RaftEvent<P>) -> Option<&'static str> {
-    Some(match note {
+pub fn event_keyword<P: Payload>(event: &RaftEvent<P>) -> Option<&'static str> {
+    Some(match event {
         RaftEvent::RoleChanged { role: Role::Leader, .. } => "leader",
         RaftEvent::RoleChanged { role: Role::Candidate, .. } => "candidate",
         RaftEvent::RoleChanged { role: Role::Follower, .. } => "follower",

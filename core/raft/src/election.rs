@@ -66,11 +66,11 @@ impl<P: Payload> Node<P> {
     }
 
     /// `forced` marks a leadership transfer, which voters honor despite an active leader.
-    fn start_election(&mut self, pre: bool, forced: bool, ctx: &mut NodeContext<'_, P>) {
+    fn start_election(&mut self, pre_vote: bool, forced: bool, ctx: &mut NodeContext<'_, P>) {
         self.set_leader(None);
         self.votes.clear();
         let last = self.log.last();
-        if pre {
+        if pre_vote {
             self.role = Role::PreCandidate;
             self.votes.push((self.id, true));
             ctx.trace(RaftEvent::RoleChanged { role: self.role, term: self.term, last });
@@ -86,12 +86,12 @@ impl<P: Payload> Node<P> {
             self.write_state.deferred_events.push(RaftEvent::Voted { to, term, replica });
             self.write_state.self_vote_seq = Some(self.write_state.issued.wrapping_add(1));
         }
-        let term = if pre { Term(self.term.0.saturating_add(1)) } else { self.term };
+        let term = if pre_vote { Term(self.term.0.saturating_add(1)) } else { self.term };
         let members = self.members().clone();
         for peer in members.all_nodes().filter(|node| *node != self.id && members.is_voter(*node)) {
-            let body = Body::RequestVote { pre, last, forced };
+            let body = Body::RequestVote { pre_vote, last, forced };
             let message = Message { term, ..self.message(peer, body) };
-            match pre {
+            match pre_vote {
                 true => ctx.send(peer, message),
                 false => self.write_state.deferred_messages.push((peer, message)),
             }
@@ -111,7 +111,7 @@ impl<P: Payload> Node<P> {
         &mut self,
         from: NodeId,
         term: Term,
-        pre: bool,
+        pre_vote: bool,
         last: EntryId,
         forced: bool,
         ctx: &mut NodeContext<'_, P>,
@@ -119,17 +119,17 @@ impl<P: Payload> Node<P> {
         // Leader stickiness: only a leadership transfer may depose an active leader.
         let no_active_leader = forced || !self.has_active_leader(ctx.now);
         let up_to_date = last >= self.log.last() || self.has_bug(Bug::VoteBlindly);
-        let can_vote = match pre {
+        let can_vote = match pre_vote {
             true => term > self.term,
             false => self.vote == Some(from) || (self.vote.is_none() && self.leader.is_none()),
         };
         if !(no_active_leader && up_to_date && can_vote) {
-            self.send(from, Body::Vote { pre, granted: false }, ctx);
+            self.send(from, Body::Vote { pre_vote, granted: false }, ctx);
             return;
         }
-        if pre {
+        if pre_vote {
             // A pre-vote changes no state, and its reply carries the prospective term.
-            let body = Body::Vote { pre, granted: true };
+            let body = Body::Vote { pre_vote, granted: true };
             ctx.send(from, Message { term, ..self.message(from, body) });
             return;
         }
@@ -143,18 +143,18 @@ impl<P: Payload> Node<P> {
                 replica: self.replica,
             });
         }
-        self.send(from, Body::Vote { pre, granted: true }, ctx);
+        self.send(from, Body::Vote { pre_vote, granted: true }, ctx);
     }
 
     #[cold]
     pub(super) fn on_vote(
         &mut self,
         from: NodeId,
-        pre: bool,
+        pre_vote: bool,
         granted: bool,
         ctx: &mut NodeContext<'_, P>,
     ) {
-        let expected_role = if pre { Role::PreCandidate } else { Role::Candidate };
+        let expected_role = if pre_vote { Role::PreCandidate } else { Role::Candidate };
         if self.role != expected_role || self.votes.iter().any(|(voter, _)| *voter == from) {
             return;
         }

@@ -43,8 +43,8 @@ pub enum EntryData<P: Payload> {
 
 tagged!(EntryData<P> where P: Payload {
     0 Noop,
-    1 Command(a),
-    2 Members(a),
+    1 Command(payload),
+    2 Members(payload),
 });
 
 #[derive(Clone, Debug, PartialEq)]

@@ -17,7 +17,7 @@ impl<P: Payload> Node<P> {
         prev: EntryId,
         entries: &Rc<[Entry<P>]>,
         commit: Index,
-        acked: bool,
+        prev_acked: bool,
         ctx: &mut NodeContext<'_, P>,
     ) {
         if prev.index < self.commit && self.log.term(prev.index).is_none() {
@@ -27,7 +27,7 @@ impl<P: Payload> Node<P> {
         }
         if !self.log.contains(prev) {
             let hint = self.log.find_conflict_by_term(prev.index, prev.term);
-            self.send(from, Body::Rejected { prev: prev.index, hint, acked }, ctx);
+            self.send(from, Body::Rejected { prev: prev.index, hint, prev_acked }, ctx);
             return;
         }
         let upto = Index(prev.index.0 + entries.len() as u64);
@@ -43,16 +43,16 @@ impl<P: Payload> Node<P> {
             }
         }
         let after = Index(prev.index.0 + matching as u64);
-        let new_entries = matching < entries.len();
+        let has_new_entries = matching < entries.len();
         // A conflict with a committed entry means that safety is already violated, for example by a
         // disk that lost synced writes. Halt rather than hide it. With planted bugs, continue so
         // that the checker reports the result.
-        if new_entries && after < self.commit && self.config.bugs == Bugs::default() {
+        if has_new_entries && after < self.commit && self.config.bugs == Bugs::default() {
             ctx.trace(RaftEvent::CommitConflict { after });
             ctx.halt();
             return;
         }
-        if new_entries {
+        if has_new_entries {
             let new_entries: Rc<[Entry<P>]> =
                 if matching == 0 { entries.clone() } else { entries[matching..].into() };
             self.truncate(after, ctx);
@@ -79,13 +79,13 @@ impl<P: Payload> Node<P> {
     pub(super) fn commit_to(
         &mut self,
         upto: Index,
-        counted: Option<Rc<Membership>>,
+        quorum_members: Option<Rc<Membership>>,
         ctx: &mut NodeContext<'_, P>,
     ) {
         let upto = upto.min(self.log.last().index);
         if upto > self.commit {
             self.commit = upto;
-            ctx.trace(RaftEvent::Committed { upto, counted });
+            ctx.trace(RaftEvent::Committed { upto, quorum_members });
         }
     }
 
@@ -94,12 +94,12 @@ impl<P: Payload> Node<P> {
         from: NodeId,
         commit: EntryId,
         round: u64,
-        stamp: Time,
+        safe_time: Time,
         ctx: &mut NodeContext<'_, P>,
     ) {
         if commit.index <= self.commit || self.log.contains(commit) {
             self.commit_to(commit.index, None, ctx);
-            self.safe_time = self.safe_time.max(Some(stamp));
+            self.safe_time = self.safe_time.max(Some(safe_time));
         }
         self.reply_to_heartbeat(from, round, ctx);
     }

@@ -16,7 +16,7 @@ use shardlab_base::{NodeId, Time};
 impl<P: Payload> Node<P> {
     pub(super) fn init_leader_state(&mut self, ctx: &mut NodeContext<'_, P>) {
         let next = self.log.last().index.next();
-        let stored = self.leader_state.durable_index;
+        let durable_index = self.leader_state.durable_index;
         let uncommitted =
             self.log.iter_from(self.commit.next()).map(|(_, entry)| entry.bytes()).sum();
         self.leader_state = LeaderState {
@@ -27,7 +27,7 @@ impl<P: Payload> Node<P> {
         // With no append in flight, the whole log is durable.
         self.leader_state.durable_index = match self.write_state.appends.is_empty() {
             true => self.log.last().index,
-            false => stored,
+            false => durable_index,
         };
         self.sync_progress(next);
         ctx.set_timer(Timer::Heartbeat, self.config.heartbeat_interval);
@@ -151,10 +151,10 @@ impl<P: Payload> Node<P> {
             let bytes = entries.iter().map(Entry::bytes).sum();
             let commit = self.commit;
             let progress = &mut self.leader_state.progress[peer_index].1;
-            let acked = prev.index <= progress.matched;
+            let prev_acked = prev.index <= progress.matched;
             progress.on_append_sent(upto, bytes);
             progress.sent_commit = progress.sent_commit.max(commit.min(upto));
-            self.send(node, Body::Append { prev, entries, commit, acked }, ctx);
+            self.send(node, Body::Append { prev, entries, commit, prev_acked }, ctx);
         }
     }
 
@@ -191,15 +191,18 @@ impl<P: Payload> Node<P> {
             let (node, progress) = &mut self.leader_state.progress[peer_index];
             progress.sent_commit = progress.sent_commit.max(commit.index);
             let node = *node;
-            let stamp = self.safe_time_for_peer(peer_index);
-            self.send(node, Body::Heartbeat { commit, round, timestamp: stamp }, ctx);
+            let safe_time = self.safe_time_for_peer(peer_index);
+            self.send(node, Body::Heartbeat { commit, round, timestamp: safe_time }, ctx);
         }
     }
 
     /// The last committed entry that the peer has acknowledged, or the zero id if it is compacted.
     fn commit_for_peer(&self, peer_index: usize) -> EntryId {
-        let matched =
-            self.leader_state.progress.get(peer_index).map_or(Index(0), |(_, it)| it.matched);
+        let matched = self
+            .leader_state
+            .progress
+            .get(peer_index)
+            .map_or(Index(0), |(_, progress)| progress.matched);
         let index = self.commit.min(matched);
         self.log.term(index).map_or(EntryId::default(), |term| EntryId::new(index, term))
     }
@@ -211,7 +214,7 @@ impl<P: Payload> Node<P> {
             .leader_state
             .progress
             .get(peer_index)
-            .is_some_and(|(_, p)| p.matched >= self.commit);
+            .is_some_and(|(_, progress)| progress.matched >= self.commit);
         let confirmed_at =
             self.leader_state.confirmed_at.filter(|_| caught_up && self.has_committed_in_term());
         confirmed_at.unwrap_or(Time::ZERO)
@@ -253,21 +256,21 @@ impl<P: Payload> Node<P> {
         from: NodeId,
         prev: Index,
         hint: EntryId,
-        acked: bool,
+        prev_acked: bool,
         ctx: &mut NodeContext<'_, P>,
     ) {
         if self.role != Role::Leader {
             return;
         }
-        if acked {
+        if prev_acked {
             self.on_follower_data_loss(from, ctx);
             return;
         }
         // Skip local entries with terms above the hint's, which cannot match.
-        let agreed = self.log.find_conflict_by_term(hint.index, hint.term);
+        let possible_match = self.log.find_conflict_by_term(hint.index, hint.term);
         let Some(progress) = self.progress_mut(from) else { return };
         progress.record_contact(ctx.now);
-        if progress.on_reject(prev, agreed.index) {
+        if progress.on_reject(prev, possible_match.index) {
             self.replicate_to(from, ctx);
         }
     }
@@ -286,11 +289,12 @@ impl<P: Payload> Node<P> {
         if self.progress_mut(from).is_none_or(|progress| progress.replica != replica) {
             return;
         }
-        let (window, bytes) = (self.config.max_inflight_appends, self.config.max_inflight_bytes);
+        let (max_appends, max_bytes) =
+            (self.config.max_inflight_appends, self.config.max_inflight_bytes);
         let last = self.log.last().index;
         let Some(progress) = self.progress_mut(from) else { return };
         progress.record_contact(ctx.now);
-        progress.on_heartbeat_reply(window, bytes, last);
+        progress.on_heartbeat_reply(max_appends, max_bytes, last);
         if round <= progress.round && self.has_bug(Bug::ReusedRead) {
             self.confirm_by_client_token(from, round, ctx);
         }
@@ -323,7 +327,7 @@ impl<P: Payload> Node<P> {
             !progress.data_lost && !matches!(progress.state, ProgressState::Snapshot { .. });
         if can_probe && progress.next > last.index && progress.matched < last.index {
             let entries: Rc<[Entry<P>]> = Rc::new([]);
-            self.send(node, Body::Append { prev: last, entries, commit, acked: false }, ctx);
+            self.send(node, Body::Append { prev: last, entries, commit, prev_acked: false }, ctx);
         }
     }
 
@@ -350,7 +354,7 @@ impl<P: Payload> Node<P> {
     fn quorum_index_with_learners(&self, matched: impl Fn(NodeId) -> u64) -> Index {
         let members = self.members();
         let mut indexes: Vec<u64> = members.all_nodes().map(matched).collect();
-        indexes.sort_by(|one, two| two.cmp(one));
+        indexes.sort_by(|a, b| b.cmp(a));
         let needed = quorum::majority(members.voters.len());
         Index(indexes.get(needed.saturating_sub(1)).copied().unwrap_or(0))
     }
@@ -363,14 +367,14 @@ impl<P: Payload> Node<P> {
         if quorum_index <= self.commit || !in_current_term {
             return;
         }
-        let freed: u64 = self
+        let committed_bytes: u64 = self
             .log
             .iter_from(self.commit.next())
             .take_while(|(index, _)| *index <= quorum_index)
             .map(|(_, entry)| entry.bytes())
             .sum();
         self.leader_state.uncommitted_bytes =
-            self.leader_state.uncommitted_bytes.saturating_sub(freed);
+            self.leader_state.uncommitted_bytes.saturating_sub(committed_bytes);
         self.commit_to(quorum_index, Some(self.members().clone()), ctx);
         self.broadcast_commit(ctx);
         self.release_early_reads(ctx);
@@ -401,8 +405,8 @@ impl<P: Payload> Node<P> {
         {
             progress.sent_commit = commit.index;
             let node = *node;
-            let stamp = self.safe_time_for_peer(peer_index);
-            self.send(node, Body::Heartbeat { commit, round: 0, timestamp: stamp }, ctx);
+            let safe_time = self.safe_time_for_peer(peer_index);
+            self.send(node, Body::Heartbeat { commit, round: 0, timestamp: safe_time }, ctx);
         }
     }
 

@@ -176,10 +176,12 @@ impl<P: Payload> Log<P> {
     /// this log could match one with `term` at `index`.
     #[must_use]
     pub fn find_conflict_by_term(&self, index: Index, term: Term) -> EntryId {
-        let mut at = index.min(self.last().index);
-        while at > self.base.index && self.term(at).is_some_and(|entry_term| entry_term > term) {
-            at = at.prev();
+        let mut candidate = index.min(self.last().index);
+        while candidate > self.base.index
+            && self.term(candidate).is_some_and(|entry_term| entry_term > term)
+        {
+            candidate = candidate.prev();
         }
-        EntryId::new(at, self.term(at).unwrap_or(self.base.term))
+        EntryId::new(candidate, self.term(candidate).unwrap_or(self.base.term))
     }
 }

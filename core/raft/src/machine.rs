@@ -23,17 +23,20 @@ pub enum Request<P: Payload> {
         lease: bool,
     },
     /// Sets the voters and learners.
-    Members(Vec<NodeId>, Vec<NodeId>),
+    Members {
+        voters: Vec<NodeId>,
+        learners: Vec<NodeId>,
+    },
     /// Transfers leadership.
     Transfer(NodeId),
 }
 
 tagged!(Request<P> where P: Payload {
     0 Campaign,
-    1 Propose(a),
+    1 Propose(payload),
     2 Read { lease },
-    3 Members(a, b),
-    4 Transfer(a),
+    3 Members { voters, learners },
+    4 Transfer(payload),
 });
 
 #[derive(Clone, Debug, PartialEq)]
@@ -48,10 +51,10 @@ pub enum Reply {
 }
 
 tagged!(Reply {
-    0 Proposed(a),
+    0 Proposed(payload),
     1 Accepted,
-    2 Refused(a),
-    3 ReadAt(a),
+    2 Refused(payload),
+    3 ReadAt(payload),
 });
 
 impl<P: Payload> Node<P> {
@@ -72,7 +75,7 @@ impl<P: Payload> Node<P> {
                 self.read(u64::from(id.0), u64::from(id.0), lease, ctx);
                 Ok(Reply::Accepted)
             }
-            Request::Members(voters, learners) => {
+            Request::Members { voters, learners } => {
                 self.reconfigure(&voters, &learners, ctx).map(|_| Reply::Accepted)
             }
             Request::Transfer(to) => self.transfer(to, ctx).map(|()| Reply::Accepted),
@@ -112,7 +115,7 @@ impl<P: Payload> Machine for Node<P> {
                 }
             }
         }
-        let _ = self.next_installed();
+        let _ = self.take_unapplied_snapshot();
         while self.next_committed().is_some() {}
         while let Some((read_id, index)) = self.next_read() {
             let reply = index.map_or_else(Reply::Refused, Reply::ReadAt);
@@ -141,7 +144,7 @@ impl<P: Payload> Machine for Node<P> {
     }
 
     fn message_entries(message: &Message<P>) -> u64 {
-        message.entries()
+        message.entry_count()
     }
 
     fn write_bytes(write: &Write<P>) -> u64 {

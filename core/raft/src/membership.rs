@@ -59,9 +59,9 @@ pub enum MembershipChange {
 }
 
 tagged!(MembershipChange {
-    0 Voter(a),
-    1 Learner(a),
-    2 Remove(a),
+    0 Voter(payload),
+    1 Learner(payload),
+    2 Remove(payload),
     3 Readmit(a, b),
 });
 
@@ -166,14 +166,14 @@ impl Membership {
                 MembershipChange::Readmit(node, replica) => {
                     let was_pending =
                         self.readmitted.iter().any(|old| old.node == node && old.pending_promotion);
-                    let voter = was_pending || self.voters.contains(&node);
+                    let was_voter = was_pending || self.voters.contains(&node);
                     remove_node(&mut self.voters, node);
                     insert_sorted(&mut self.learners, node);
                     self.readmitted.retain(|old| old.node != node);
                     self.readmitted.push(ReadmittedReplica {
                         node,
                         replica,
-                        pending_promotion: voter,
+                        pending_promotion: was_voter,
                     });
                     self.readmitted.sort();
                 }
@@ -331,7 +331,7 @@ mod tests {
     use shardlab_base::Rng;
 
     fn random_changes(rng: &mut Rng) -> Vec<MembershipChange> {
-        let one = |rng: &mut Rng| {
+        let random_change = |rng: &mut Rng| {
             let node = NodeId(rng.below(6) as u32);
             match rng.below(3) {
                 0 => MembershipChange::Voter(node),
@@ -339,13 +339,13 @@ mod tests {
                 _ => MembershipChange::Remove(node),
             }
         };
-        (0..=rng.below(4)).map(|_| one(rng)).collect()
+        (0..=rng.below(4)).map(|_| random_change(rng)).collect()
     }
 
     #[test]
     fn joint_change_equals_simple_changes() {
         let mut rng = Rng::derive(5, 6);
-        let (mut done, mut refused) = (0, 0);
+        let (mut compared, mut rejected) = (0, 0);
         for _ in 0..3_000 {
             let start = Membership::from_voters((0..=rng.below(4) as u32).map(NodeId));
             let changes = random_changes(&mut rng);
@@ -359,12 +359,12 @@ mod tests {
             if let (Ok(simple), Ok(joint)) = (simple, joint) {
                 assert_eq!(simple.voters, joint.voters, "{start:?} {changes:?}");
                 assert_eq!(simple.learners, joint.learners, "{start:?} {changes:?}");
-                done += 1;
+                compared += 1;
             } else {
-                refused += 1;
+                rejected += 1;
             }
         }
-        assert!(done > 500 && refused > 100, "{done} compared, {refused} rejected");
+        assert!(compared > 500 && rejected > 100, "{compared} compared, {rejected} rejected");
     }
 
     #[test]
@@ -398,12 +398,12 @@ mod tests {
     fn changes_to_reaches_target() {
         let mut rng = Rng::derive(9, 10);
         for _ in 0..2_000 {
-            let draw = |rng: &mut Rng| -> Vec<NodeId> {
+            let random_nodes = |rng: &mut Rng| -> Vec<NodeId> {
                 (0..6).filter(|_| rng.bernoulli(500_000)).map(NodeId).collect()
             };
-            let start = Membership::from_voters(draw(&mut rng));
-            let voters = draw(&mut rng);
-            let mut learners = draw(&mut rng);
+            let start = Membership::from_voters(random_nodes(&mut rng));
+            let voters = random_nodes(&mut rng);
+            let mut learners = random_nodes(&mut rng);
             learners.retain(|node| !voters.contains(node));
             if start.voters.is_empty() || voters.is_empty() {
                 continue;

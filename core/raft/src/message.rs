@@ -30,7 +30,7 @@ pub struct Message<P: Payload> {
 #[repr(u32)]
 pub enum Body<P: Payload> {
     RequestVote {
-        pre: bool,
+        pre_vote: bool,
         /// The candidate's last entry.
         last: EntryId,
         /// Part of a leadership transfer; overrides leader stickiness.
@@ -38,7 +38,7 @@ pub enum Body<P: Payload> {
     },
     Vote {
         /// This answers a pre-vote.
-        pre: bool,
+        pre_vote: bool,
         granted: bool,
     },
     /// The paper's `AppendEntries`.
@@ -48,7 +48,7 @@ pub enum Body<P: Payload> {
         /// The leader's commit index.
         commit: Index,
         /// The follower has acknowledged `prev` to this leader, so a rejection proves data loss.
-        acked: bool,
+        prev_acked: bool,
     },
     /// Append succeeded; the follower's durable match index.
     Appended {
@@ -60,7 +60,7 @@ pub enum Body<P: Payload> {
         /// The last entry at which the logs may match.
         hint: EntryId,
         /// Echoed from the append.
-        acked: bool,
+        prev_acked: bool,
     },
     /// Tells a follower that it has lost entries that it acknowledged.
     DataLost,
@@ -109,11 +109,11 @@ pub enum Body<P: Payload> {
 }
 
 tagged!(Body<P> where P: Payload {
-    0 RequestVote { pre, last, forced },
-    1 Vote { pre, granted },
-    2 Append { prev, entries, commit, acked },
+    0 RequestVote { pre_vote, last, forced },
+    1 Vote { pre_vote, granted },
+    2 Append { prev, entries, commit, prev_acked },
     3 Appended { upto },
-    4 Rejected { prev, hint, acked },
+    4 Rejected { prev, hint, prev_acked },
     5 DataLost,
     6 Heartbeat { commit, round, timestamp },
     7 HeartbeatReply { round },
@@ -128,7 +128,7 @@ const HEADER_BYTES: u64 = 32;
 
 impl<P: Payload> Message<P> {
     #[must_use]
-    pub fn entries(&self) -> u64 {
+    pub fn entry_count(&self) -> u64 {
         match &self.body {
             Body::Append { entries, .. } => entries.len() as u64,
             _ => 0,
@@ -157,8 +157,8 @@ impl<P: Payload> Message<P> {
 
     /// How the UI draws the message.
     #[must_use]
-    pub fn form(&self) -> MessageClass {
-        MessageKind::of(&self.body).form()
+    pub fn message_class(&self) -> MessageClass {
+        MessageKind::of(&self.body).message_class()
     }
 }
 
@@ -178,7 +178,7 @@ tagged!(Timer {
     1 Heartbeat,
     2 CheckQuorum,
     3 Transfer,
-    4 Stored(a),
+    4 Stored(payload),
 });
 
 /// Why a request was rejected.
@@ -197,11 +197,11 @@ pub enum RaftError {
 }
 
 tagged!(RaftError {
-    0 NotLeader(a),
+    0 NotLeader(payload),
     1 Transferring,
     2 Full,
     3 Busy,
-    4 Members(a),
+    4 Members(payload),
     5 NotVoter,
 });
 
@@ -230,7 +230,7 @@ pub enum RaftEvent<P: Payload> {
     Committed {
         upto: Index,
         /// The membership in which the leader counted a quorum; `None` on followers.
-        counted: Option<Rc<Membership>>,
+        quorum_members: Option<Rc<Membership>>,
     },
     Compacted {
         /// The snapshot's last included entry.
@@ -284,7 +284,7 @@ tagged!(RaftEvent<P> where P: Payload {
     1 Voted { to, term, replica },
     2 Appended { after, entries },
     3 Truncated { after },
-    4 Committed { upto, counted },
+    4 Committed { upto, quorum_members },
     5 Compacted { last_included, bytes },
     6 DiskLost { replica, last },
     7 FollowerLostData { node, upto },

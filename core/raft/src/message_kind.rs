@@ -28,9 +28,9 @@ pub(super) enum MessageKind {
 impl MessageKind {
     pub(super) fn of<P: Payload>(body: &Body<P>) -> Self {
         match body {
-            Body::RequestVote { pre: true, .. } => Self::RequestPreVote,
+            Body::RequestVote { pre_vote: true, .. } => Self::RequestPreVote,
             Body::RequestVote { .. } => Self::RequestVote,
-            Body::Vote { granted: true, pre: true } => Self::PreVote,
+            Body::Vote { granted: true, pre_vote: true } => Self::PreVote,
             Body::Vote { granted: true, .. } => Self::Vote,
             Body::Vote { .. } => Self::VoteDenied,
             Body::Append { .. } => Self::Append,
@@ -70,7 +70,7 @@ impl MessageKind {
         }
     }
 
-    pub(super) fn form(self) -> MessageClass {
+    pub(super) fn message_class(self) -> MessageClass {
         match self {
             Self::RequestPreVote | Self::RequestVote | Self::TimeoutNow => MessageClass::Election,
             Self::PreVote | Self::Vote => MessageClass::Accept,

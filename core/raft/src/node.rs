@@ -79,7 +79,7 @@ pub struct Node<P: Payload> {
     pub(super) commit: Index,
     pub(super) applied: Index,
     /// A snapshot that the application has yet to restore.
-    pub(super) installed: Option<Rc<Snapshot<P>>>,
+    pub(super) unapplied_snapshot: Option<Rc<Snapshot<P>>>,
     /// Memberships by log index, oldest first. The last one is in effect.
     pub(super) memberships: SmallVec<[(Index, Rc<Membership>); 1]>,
     pub(super) log: Log<P>,
@@ -168,7 +168,7 @@ impl<P: Payload> Node<P> {
             write_state: WriteState::default(),
             leader_state: LeaderState::default(),
             incoming_snapshot: None,
-            installed: durable.snapshot.clone(),
+            unapplied_snapshot: durable.snapshot.clone(),
             reads: PendingReads::new(ctx.rng),
             safe_time: None,
         };
@@ -197,12 +197,12 @@ impl<P: Payload> Node<P> {
     /// Whether committed entries or a snapshot are waiting to be applied.
     #[must_use]
     pub fn has_unapplied(&self) -> bool {
-        self.applied < self.commit || self.installed.is_some()
+        self.applied < self.commit || self.unapplied_snapshot.is_some()
     }
 
     /// Returns the next committed entry and marks it applied.
     pub fn next_committed(&mut self) -> Option<(Index, &Entry<P>)> {
-        if self.applied >= self.commit || self.installed.is_some() {
+        if self.applied >= self.commit || self.unapplied_snapshot.is_some() {
             return None;
         }
         let index = self.applied.next();
@@ -212,8 +212,8 @@ impl<P: Payload> Node<P> {
     }
 
     /// Takes a snapshot that the application must restore before applying more entries.
-    pub fn next_installed(&mut self) -> Option<Rc<Snapshot<P>>> {
-        self.installed.take()
+    pub fn take_unapplied_snapshot(&mut self) -> Option<Rc<Snapshot<P>>> {
+        self.unapplied_snapshot.take()
     }
 
     /// Pops a completed read: its id and read index.
@@ -270,13 +270,13 @@ impl<P: Payload> Node<P> {
         match *body {
             _ if !from_current => {}
             // Never vote on behalf of a previous replica id.
-            Body::RequestVote { pre, .. } if !addressed_to_self => {
-                self.send(from, Body::Vote { pre, granted: false }, ctx);
+            Body::RequestVote { pre_vote, .. } if !addressed_to_self => {
+                self.send(from, Body::Vote { pre_vote, granted: false }, ctx);
             }
-            Body::RequestVote { pre, last, forced } => {
-                self.on_request_vote(from, term, pre, last, forced, ctx);
+            Body::RequestVote { pre_vote, last, forced } => {
+                self.on_request_vote(from, term, pre_vote, last, forced, ctx);
             }
-            Body::Vote { pre, granted } => self.on_vote(from, pre, granted, ctx),
+            Body::Vote { pre_vote, granted } => self.on_vote(from, pre_vote, granted, ctx),
             Body::Append { .. } | Body::InstallSnapshot { .. } if !addressed_to_self => {
                 self.on_leader_contact(from, ctx);
             }
@@ -285,25 +285,22 @@ impl<P: Payload> Node<P> {
                 self.reply_to_heartbeat(from, round, ctx);
             }
             Body::DataLost | Body::TimeoutNow if !addressed_to_self => {}
-            Body::Append { prev, ref entries, commit, acked } => {
+            Body::Append { prev, ref entries, commit, prev_acked } => {
                 self.on_leader_contact(from, ctx);
-                self.on_append(from, prev, entries, commit, acked, ctx);
+                self.on_append(from, prev, entries, commit, prev_acked, ctx);
             }
             Body::Heartbeat { commit, round, timestamp } => {
                 self.on_leader_contact(from, ctx);
                 self.on_heartbeat(from, commit, round, timestamp, ctx);
             }
-            Body::InstallSnapshot {
-                last_included: entry_id,
-                offset,
-                bytes,
-                ref snapshot,
-            } => {
+            Body::InstallSnapshot { last_included: entry_id, offset, bytes, ref snapshot } => {
                 self.on_leader_contact(from, ctx);
                 self.on_snapshot_chunk(from, entry_id, offset, bytes, snapshot.clone(), ctx);
             }
             Body::Appended { upto } => self.on_appended(from, upto, ctx),
-            Body::Rejected { prev, hint, acked } => self.on_rejected(from, prev, hint, acked, ctx),
+            Body::Rejected { prev, hint, prev_acked } => {
+                self.on_rejected(from, prev, hint, prev_acked, ctx)
+            }
             Body::DataLost => self.on_data_lost(from, ctx),
             Body::HeartbeatReply { round } => self.on_heartbeat_reply(from, replica, round, ctx),
             Body::SnapshotAck { index, offset, chunk_offset } => {
@@ -340,7 +337,8 @@ impl<P: Payload> Node<P> {
             Body::RequestVote { forced, .. } if !*forced && self.has_active_leader(ctx.now) => {
                 false
             }
-            Body::RequestVote { pre: true, .. } | Body::Vote { pre: true, granted: true } => true,
+            Body::RequestVote { pre_vote: true, .. }
+            | Body::Vote { pre_vote: true, granted: true } => true,
             Body::Append { .. } | Body::Heartbeat { .. } | Body::InstallSnapshot { .. } => {
                 self.become_follower(term, Some(from), ctx);
                 true
@@ -367,11 +365,15 @@ impl<P: Payload> Node<P> {
             // Reply so that a stale leader or candidate learns the current term.
             Body::Append { .. } | Body::Heartbeat { .. } | Body::InstallSnapshot { .. } => {
                 let hint = self.log.last();
-                self.send(from, Body::Rejected { prev: Index(u64::MAX), hint, acked: false }, ctx);
+                self.send(
+                    from,
+                    Body::Rejected { prev: Index(u64::MAX), hint, prev_acked: false },
+                    ctx,
+                );
                 false
             }
-            Body::RequestVote { pre, .. } => {
-                self.send(from, Body::Vote { pre: *pre, granted: false }, ctx);
+            Body::RequestVote { pre_vote, .. } => {
+                self.send(from, Body::Vote { pre_vote: *pre_vote, granted: false }, ctx);
                 false
             }
             _ => false,
@@ -385,17 +387,17 @@ impl<P: Payload> Node<P> {
         }
         // A leader counts as active until check-quorum deposes it.
         self.role == Role::Leader
-            || self
-                .last_leader_contact
-                .is_some_and(|heard| now.since(heard) < self.config.min_election_timeout())
+            || self.last_leader_contact.is_some_and(|last_contact| {
+                now.since(last_contact) < self.config.min_election_timeout()
+            })
     }
 
     pub(super) fn append_in_memory(&mut self, entries: &Rc<[Entry<P>]>) {
-        let before = self.log.last().index;
+        let previous_last = self.log.last().index;
         self.log.append(entries);
         if entries.iter().any(|entry| matches!(entry.data, super::entry::EntryData::Members(_))) {
             let changes: Vec<_> =
-                self.log.iter_from(before.next()).filter_map(membership_at).collect();
+                self.log.iter_from(previous_last.next()).filter_map(membership_at).collect();
             self.memberships.extend(changes);
         }
     }

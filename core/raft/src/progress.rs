@@ -22,7 +22,7 @@ pub enum ProgressState<P: Payload> {
         /// Bytes acknowledged.
         offset: u64,
         /// Start of the retransmission timeout.
-        since: Time,
+        chunk_sent_at: Time,
     },
 }
 
@@ -46,7 +46,7 @@ pub struct Progress<P: Payload> {
     pub sent_commit: Index,
     pub replica: ReplicaId,
     /// The leader's heartbeat round when `replica` was first seen.
-    pub since_round: u64,
+    pub first_seen_round: u64,
     /// The replica lost acknowledged entries. Replication pauses until a new replica id responds.
     pub data_lost: bool,
     /// A snapshot was sent since the last compaction.
@@ -73,7 +73,7 @@ impl<P: Payload> Progress<P> {
             round: 0,
             sent_commit: Index(0),
             replica,
-            since_round: 0,
+            first_seen_round: 0,
             data_lost: false,
             catching_up: false,
             inflight: VecDeque::new(),
@@ -82,7 +82,7 @@ impl<P: Payload> Progress<P> {
     }
 
     pub fn reset_for_replica(&mut self, replica: ReplicaId, next: Index, round: u64) {
-        *self = Self { since_round: round, active: true, ..Self::new(replica, next) };
+        *self = Self { first_seen_round: round, active: true, ..Self::new(replica, next) };
     }
 
     pub fn record_contact(&mut self, now: Time) {
@@ -107,13 +107,14 @@ impl<P: Payload> Progress<P> {
         let is_recent = |time: Option<Time>| time.is_some_and(|it| now.since(it) <= timeout);
         let keeping_pace =
             self.last_round_in_time && is_recent(self.catch_up_round.map(|(_, since)| since));
-        let near = self.matched > Index(0) && self.matched.0 + MAX_CAUGHT_UP_LAG >= commit.0;
-        !self.data_lost && is_recent(self.last_contact) && (near || keeping_pace)
+        let within_max_lag =
+            self.matched > Index(0) && self.matched.0 + MAX_CAUGHT_UP_LAG >= commit.0;
+        !self.data_lost && is_recent(self.last_contact) && (within_max_lag || keeping_pace)
     }
 
     pub fn mark_data_lost(&mut self) {
-        let (replica, next, round) = (self.replica, self.next, self.since_round);
-        *self = Self { data_lost: true, since_round: round, ..Self::new(replica, next) };
+        let (replica, next, round) = (self.replica, self.next, self.first_seen_round);
+        *self = Self { data_lost: true, first_seen_round: round, ..Self::new(replica, next) };
     }
 
     #[must_use]

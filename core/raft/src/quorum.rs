@@ -44,10 +44,10 @@ pub fn majority_value(voters: &[NodeId], value_of: impl Fn(NodeId) -> u64) -> u6
     if voters.is_empty() {
         return u64::MAX;
     }
-    if let [one, two, three] = *voters {
+    if let [first, second, third] = *voters {
         // Fast path: the median of three.
-        let (one, two) = (value_of(one), value_of(two));
-        return value_of(three).clamp(one.min(two), one.max(two));
+        let (first, second) = (value_of(first), value_of(second));
+        return value_of(third).clamp(first.min(second), first.max(second));
     }
     let needed = majority(voters.len());
     let mut best = 0;
@@ -82,11 +82,11 @@ pub fn joint_majority_index(
     outgoing: &[NodeId],
     value_of: impl Fn(NodeId) -> u64,
 ) -> Index {
-    let mut both = majority_value(incoming, &value_of);
+    let mut index = majority_value(incoming, &value_of);
     if !outgoing.is_empty() {
-        both = both.min(majority_value(outgoing, &value_of));
+        index = index.min(majority_value(outgoing, &value_of));
     }
-    Index(if both == u64::MAX { 0 } else { both })
+    Index(if index == u64::MAX { 0 } else { index })
 }
 
 #[cfg(test)]
@@ -119,28 +119,29 @@ mod tests {
     fn majority_index_agrees_with_tally() {
         let mut rng = Rng::derive(3, 4);
         for _ in 0..2_000 {
-            let draw = |rng: &mut Rng| -> Vec<NodeId> {
+            let random_voters = |rng: &mut Rng| -> Vec<NodeId> {
                 (0..6).filter(|_| rng.bernoulli(500_000)).map(NodeId).collect()
             };
-            let (one, two) = (draw(&mut rng), draw(&mut rng));
-            if one.is_empty() && two.is_empty() {
+            let (incoming, outgoing) = (random_voters(&mut rng), random_voters(&mut rng));
+            if incoming.is_empty() && outgoing.is_empty() {
                 continue;
             }
             let values: Vec<u64> = (0..6).map(|_| rng.below(5)).collect();
-            let at = joint_majority_index(&one, &two, |voter| values[voter.index()]).0;
-            let won = |bound: u64| {
-                joint_tally(&one, &two, |voter| Some(values[voter.index()] >= bound))
+            let quorum_index =
+                joint_majority_index(&incoming, &outgoing, |voter| values[voter.index()]).0;
+            let has_quorum = |bound: u64| {
+                joint_tally(&incoming, &outgoing, |voter| Some(values[voter.index()] >= bound))
                     == VoteResult::Won
             };
-            assert!(won(at) && !won(at + 1));
+            assert!(has_quorum(quorum_index) && !has_quorum(quorum_index + 1));
         }
     }
 
     #[test]
-    fn a_vote_is_lost_once_it_cannot_be_won() {
-        let four = [NodeId(0), NodeId(1), NodeId(2), NodeId(3)];
+    fn vote_is_lost_once_majority_is_unreachable() {
+        let voters = [NodeId(0), NodeId(1), NodeId(2), NodeId(3)];
         let vote = |yes: u32, no: u32| {
-            tally(&four, |voter| match voter.0 {
+            tally(&voters, |voter| match voter.0 {
                 id if id < yes => Some(true),
                 id if id < yes + no => Some(false),
                 _ => None,

@@ -18,8 +18,8 @@ pub(super) type ReadResult = (u64, Result<Index, RaftError>);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum ReadOrigin {
-    Local(u64),
-    Remote(NodeId, u64),
+    Local { read_id: u64 },
+    Remote { follower: NodeId, message_id: u64 },
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -70,7 +70,7 @@ impl PendingReads {
     pub(super) fn fail_pending(&mut self) {
         self.token_acks.clear();
         for pending in self.pending.drain(..) {
-            if let ReadOrigin::Local(read_id) = pending.origin {
+            if let ReadOrigin::Local { read_id } = pending.origin {
                 self.completed.push_back((read_id, Err(RaftError::NotLeader(None))));
             }
         }
@@ -91,7 +91,7 @@ impl<P: Payload> Node<P> {
             if lease && lease_valid && self.has_committed_in_term() {
                 self.reads.completed.push_back((read_id, Ok(self.commit)));
             } else {
-                self.enqueue_read(ReadOrigin::Local(read_id), client_token, ctx);
+                self.enqueue_read(ReadOrigin::Local { read_id }, client_token, ctx);
             }
         } else if let Some(leader) = self.leader {
             self.reads.last_seq += 1;
@@ -109,7 +109,7 @@ impl<P: Payload> Node<P> {
 
     pub(super) fn on_read_index(&mut self, from: NodeId, id: u64, ctx: &mut NodeContext<'_, P>) {
         if self.role == Role::Leader {
-            self.enqueue_read(ReadOrigin::Remote(from, id), id, ctx);
+            self.enqueue_read(ReadOrigin::Remote { follower: from, message_id: id }, id, ctx);
         } else {
             self.send(from, Body::ReadIndexReply { id, index: None }, ctx);
         }
@@ -165,7 +165,9 @@ impl<P: Payload> Node<P> {
 
     /// Starts the reads that arrived before the first commit of the term.
     pub(super) fn release_early_reads(&mut self, ctx: &mut NodeContext<'_, P>) {
-        if !self.has_committed_in_term() || self.reads.pending.iter().all(|w| w.round.is_some()) {
+        if !self.has_committed_in_term()
+            || self.reads.pending.iter().all(|read| read.round.is_some())
+        {
             return;
         }
         for pending in core::mem::take(&mut self.reads.pending) {
@@ -183,7 +185,7 @@ impl<P: Payload> Node<P> {
         }
         let members = self.members();
         let leader_state = &self.leader_state;
-        let acked = |node: NodeId| {
+        let acked_round = |node: NodeId| {
             if node == self.id {
                 return leader_state.round;
             }
@@ -191,16 +193,18 @@ impl<P: Payload> Node<P> {
             peer.filter(|(node, progress)| self.counts_toward_quorum(*node, progress))
                 .map_or(0, |(_, progress)| progress.round)
         };
-        let confirmed = quorum::joint_majority_index(&members.voters, &members.outgoing, acked).0;
+        let confirmed =
+            quorum::joint_majority_index(&members.voters, &members.outgoing, acked_round).0;
         while let Some((_, sent_at)) =
-            self.leader_state.pending_rounds.front().filter(|(r, _)| *r <= confirmed)
+            self.leader_state.pending_rounds.front().filter(|(round, _)| *round <= confirmed)
         {
             let until = self.config.lease.map(|lease| *sent_at + lease);
             self.leader_state.lease_until = self.leader_state.lease_until.max(until);
             self.leader_state.confirmed_at = self.leader_state.confirmed_at.max(Some(*sent_at));
             self.leader_state.pending_rounds.pop_front();
         }
-        let is_confirmed = |pending: &PendingRead| pending.round.is_some_and(|r| r <= confirmed);
+        let is_confirmed =
+            |pending: &PendingRead| pending.round.is_some_and(|round| round <= confirmed);
         if self.reads.pending.iter().any(is_confirmed) {
             let mut remaining = VecDeque::new();
             for pending in core::mem::take(&mut self.reads.pending) {
@@ -211,21 +215,22 @@ impl<P: Payload> Node<P> {
             }
             self.reads.pending = remaining;
         }
-        let newest = self.leader_state.round;
-        let wants =
-            |pending: &PendingRead| pending.round.is_some_and(|r| r > newest && r != CONFIRMED_BY_TOKEN);
-        let wants_round = self.reads.pending.iter().any(wants);
-        if wants_round && self.leader_state.pending_rounds.is_empty() {
+        let latest_round = self.leader_state.round;
+        let awaits_future_round = |pending: &PendingRead| {
+            pending.round.is_some_and(|round| round > latest_round && round != CONFIRMED_BY_TOKEN)
+        };
+        let needs_new_round = self.reads.pending.iter().any(awaits_future_round);
+        if needs_new_round && self.leader_state.pending_rounds.is_empty() {
             self.start_heartbeat_round(ctx);
         }
     }
 
     fn complete_read(&mut self, pending: PendingRead, ctx: &mut NodeContext<'_, P>) {
         match pending.origin {
-            ReadOrigin::Local(read_id) => {
+            ReadOrigin::Local { read_id } => {
                 self.reads.completed.push_back((read_id, Ok(pending.index)));
             }
-            ReadOrigin::Remote(node, id) => {
+            ReadOrigin::Remote { follower: node, message_id: id } => {
                 let index = Some(pending.index);
                 self.send(node, Body::ReadIndexReply { id, index }, ctx);
             }
@@ -246,7 +251,7 @@ impl<P: Payload> Node<P> {
             token_acks.push((client_token, from));
         }
         let token_acks = core::mem::take(&mut self.reads.token_acks);
-        let (done, remaining): (Vec<PendingRead>, Vec<PendingRead>) =
+        let (confirmed_reads, remaining): (Vec<PendingRead>, Vec<PendingRead>) =
             self.reads.pending.iter().copied().partition(|pending| {
                 let acked = |node| {
                     Some(
@@ -258,7 +263,7 @@ impl<P: Payload> Node<P> {
             });
         self.reads.token_acks = token_acks;
         self.reads.pending = remaining.into();
-        for pending in done {
+        for pending in confirmed_reads {
             self.complete_read(pending, ctx);
         }
     }

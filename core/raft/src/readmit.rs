@@ -79,7 +79,7 @@ impl<P: Payload> Node<P> {
         let next = self.log.last().index.next();
         let latest = self.leader_state.round;
         let Some(progress) = self.progress_mut(from) else { return };
-        if progress.replica == replica || round <= progress.since_round || round > latest {
+        if progress.replica == replica || round <= progress.first_seen_round || round > latest {
             return;
         }
         let matched = progress.matched;
@@ -134,11 +134,11 @@ impl<P: Payload> Node<P> {
             return;
         }
         let members = self.members();
-        let found = self.leader_state.progress.iter().find_map(|(node, progress)| {
+        let updated_members = self.leader_state.progress.iter().find_map(|(node, progress)| {
             let replaced = progress.replica != members.replica_of(*node) && progress.active;
             replaced.then(|| members.with_incoming_replica(*node, progress.replica)).flatten()
         });
-        if let Some(next) = found {
+        if let Some(next) = updated_members {
             self.append_members(next, ctx);
         }
     }

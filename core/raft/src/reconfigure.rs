@@ -201,7 +201,9 @@ impl<P: Payload> Node<P> {
 
     pub(super) fn maybe_send_timeout_now(&mut self, node: NodeId, ctx: &mut NodeContext<'_, P>) {
         let last = self.log.last().index;
-        let Some(Transfer { to, timeout_now_sent: false }) = self.leader_state.transfer else { return };
+        let Some(Transfer { to, timeout_now_sent: false }) = self.leader_state.transfer else {
+            return;
+        };
         let has_entries =
             |progress: &mut Progress<P>| !progress.data_lost && progress.matched >= last;
         if to != node || !self.progress_mut(to).is_some_and(has_entries) {

@@ -40,7 +40,7 @@ impl<P: Payload> Node<P> {
             last_included: snapshot.last_included,
             bytes: snapshot.bytes(),
         });
-        progress.state = ProgressState::Snapshot { snapshot, offset: 0, since: ctx.now };
+        progress.state = ProgressState::Snapshot { snapshot, offset: 0, chunk_sent_at: ctx.now };
         progress.catching_up = true;
         self.send_snapshot_chunk(node, ctx);
     }
@@ -56,10 +56,10 @@ impl<P: Payload> Node<P> {
         let (_, max_election_timeout) = self.config.election_timeout;
         let max_silence = max_election_timeout.scaled(MAX_SILENCE_PERCENT);
         self.log.bytes() <= max_bytes
-            && self.leader_state.progress.iter().any(|(_, it)| {
-                it.catching_up
-                    && it.matched.0 + self.config.retained_entries < self.applied.0
-                    && it.last_contact.is_some_and(|at| now.since(at) <= max_silence)
+            && self.leader_state.progress.iter().any(|(_, progress)| {
+                progress.catching_up
+                    && progress.matched.0 + self.config.retained_entries < self.applied.0
+                    && progress.last_contact.is_some_and(|at| now.since(at) <= max_silence)
             })
     }
 
@@ -69,10 +69,10 @@ impl<P: Payload> Node<P> {
         let ProgressState::Snapshot { snapshot, offset, .. } = &progress.state else { return };
         let (last_included, offset) = (snapshot.last_included, *offset);
         let bytes = snapshot.bytes().saturating_sub(offset).min(max_bytes);
-        let whole = (offset + bytes >= snapshot.bytes()).then(|| snapshot.clone());
+        let attached_snapshot = (offset + bytes >= snapshot.bytes()).then(|| snapshot.clone());
         self.send(
             node,
-            Body::InstallSnapshot { last_included, offset, bytes, snapshot: whole },
+            Body::InstallSnapshot { last_included, offset, bytes, snapshot: attached_snapshot },
             ctx,
         );
     }
@@ -81,10 +81,10 @@ impl<P: Payload> Node<P> {
         let timeout = self.config.min_election_timeout();
         let now = ctx.now;
         let Some(progress) = self.progress_mut(node) else { return };
-        if let ProgressState::Snapshot { since, .. } = &mut progress.state
-            && now.since(*since) >= timeout
+        if let ProgressState::Snapshot { chunk_sent_at, .. } = &mut progress.state
+            && now.since(*chunk_sent_at) >= timeout
         {
-            *since = now;
+            *chunk_sent_at = now;
             self.send_snapshot_chunk(node, ctx);
         }
     }
@@ -101,13 +101,13 @@ impl<P: Payload> Node<P> {
         let now = ctx.now;
         let Some(progress) = self.progress_mut(from) else { return };
         progress.record_contact(now);
-        if let ProgressState::Snapshot { snapshot, offset, since } = &mut progress.state
+        if let ProgressState::Snapshot { snapshot, offset, chunk_sent_at } = &mut progress.state
             && snapshot.last_included.index == index
         {
             // Only the reply to the latest chunk counts. The offset may decrease if the follower
             // restarted.
             if chunk_offset == *offset && received != *offset {
-                *since = now;
+                *chunk_sent_at = now;
                 *offset = received;
                 self.send_snapshot_chunk(from, ctx);
             }
@@ -121,7 +121,7 @@ impl<P: Payload> Node<P> {
         last_included: EntryId,
         offset: u64,
         bytes: u64,
-        whole: Option<Rc<Snapshot<P>>>,
+        attached_snapshot: Option<Rc<Snapshot<P>>>,
         ctx: &mut NodeContext<'_, P>,
     ) {
         if last_included.index <= self.commit {
@@ -139,14 +139,14 @@ impl<P: Payload> Node<P> {
         let received = self
             .incoming_snapshot
             .filter(|incoming| incoming.last_included == last_included)
-            .map_or(0, |i| i.offset);
+            .map_or(0, |incoming| incoming.offset);
         if offset > received {
             // A chunk is missing: tell the leader where to resume.
             self.send_snapshot_ack(from, last_included, received, offset, ctx);
             return;
         }
         let received = received.max(offset + bytes);
-        match whole {
+        match attached_snapshot {
             Some(snapshot) if offset + bytes >= received => {
                 self.install_snapshot(from, &snapshot, ctx);
             }
@@ -188,9 +188,9 @@ impl<P: Payload> Node<P> {
         self.trace_membership(ctx);
         self.commit = last_included.index;
         self.applied = last_included.index;
-        ctx.trace(RaftEvent::Committed { upto: last_included.index, counted: None });
+        ctx.trace(RaftEvent::Committed { upto: last_included.index, quorum_members: None });
         self.snapshot = Some(snapshot.clone());
-        self.installed = Some(snapshot.clone());
+        self.unapplied_snapshot = Some(snapshot.clone());
         let hard_state = self.take_dirty_hard_state();
         self.save(Write::Install(hard_state, snapshot.clone()));
         self.acknowledge(from, last_included.index, ctx);

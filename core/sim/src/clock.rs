@@ -9,17 +9,17 @@ use shardlab_base::{Duration, Time};
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Clock {
     /// True time of the last drift change.
-    since: Time,
+    drift_changed_at: Time,
     /// Monotonic minus true time at `drift_changed_at`, in microseconds.
     offset: i64,
     /// Wall minus monotonic time, in microseconds.
     wall_offset: i64,
     /// Rate error in ppm; positive is fast.
-    drift: i32,
+    drift_ppm: i32,
 }
 
 /// Maximum absolute drift in ppm.
-pub const DRIFT_MAX: i32 = 500_000;
+pub const MAX_DRIFT_PPM: i32 = 500_000;
 
 impl Clock {
     #[must_use]
@@ -31,13 +31,13 @@ impl Clock {
     #[must_use]
     #[inline(always)]
     pub fn wall(&self, now: Time) -> Time {
-        Time(now.0.saturating_add_signed(self.error(now)))
+        Time(now.0.saturating_add_signed(self.wall_error_micros(now)))
     }
 
     /// How far the wall clock is ahead of true time, in microseconds.
     #[must_use]
     #[inline(always)]
-    pub fn error(&self, now: Time) -> i64 {
+    pub fn wall_error_micros(&self, now: Time) -> i64 {
         self.monotonic_offset(now).saturating_add(self.wall_offset)
     }
 
@@ -45,45 +45,45 @@ impl Clock {
     #[inline(always)]
     fn monotonic_offset(&self, now: Time) -> i64 {
         // Fast path: avoids a 128-bit division.
-        if self.drift == 0 {
+        if self.drift_ppm == 0 {
             return self.offset;
         }
         self.offset_with_drift(now)
     }
 
     fn offset_with_drift(&self, now: Time) -> i64 {
-        let elapsed = i128::from(now.since(self.since).0);
-        let drifted = elapsed * i128::from(self.drift) / 1_000_000;
+        let elapsed = i128::from(now.since(self.drift_changed_at).0);
+        let drifted = elapsed * i128::from(self.drift_ppm) / 1_000_000;
         (i128::from(self.offset) + drifted).clamp(i64::MIN.into(), i64::MAX.into()) as i64
     }
 
     /// Converts a local duration to true time, rounding up so that timers never fire early.
     #[must_use]
     pub fn true_duration(&self, duration: Duration) -> Duration {
-        if self.drift == 0 {
+        if self.drift_ppm == 0 {
             return duration;
         }
-        let rate = (1_000_000 + i128::from(self.drift)) as u128;
+        let rate = (1_000_000 + i128::from(self.drift_ppm)) as u128;
         Duration(
             (u128::from(duration.0) * 1_000_000).div_ceil(rate).min(u128::from(u64::MAX)) as u64
         )
     }
 
-    pub fn set_drift(&mut self, drift: i32, now: Time) {
+    pub fn set_drift(&mut self, drift_ppm: i32, now: Time) {
         self.offset = self.monotonic_offset(now);
-        self.since = now;
-        self.drift = drift.clamp(-DRIFT_MAX, DRIFT_MAX);
+        self.drift_changed_at = now;
+        self.drift_ppm = drift_ppm.clamp(-MAX_DRIFT_PPM, MAX_DRIFT_PPM);
     }
 
     /// Steps the wall clock, in microseconds.
-    pub fn jump(&mut self, by: i64) {
-        self.wall_offset = self.wall_offset.saturating_add(by);
+    pub fn jump(&mut self, delta_micros: i64) {
+        self.wall_offset = self.wall_offset.saturating_add(delta_micros);
     }
 
     /// Rate error in ppm.
     #[must_use]
-    pub fn drift(&self) -> i32 {
-        self.drift
+    pub fn drift_ppm(&self) -> i32 {
+        self.drift_ppm
     }
 }
 

@@ -10,11 +10,11 @@ use shardlab_base::{DelayDistribution, Duration, Rng, Time};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DiskProfile {
     /// Access latency per seek.
-    pub write: DelayDistribution,
+    pub access_latency: DelayDistribution,
     /// Sync latency. Transfers proceed during a sync.
-    pub sync: DelayDistribution,
+    pub sync_latency: DelayDistribution,
     /// Maximum number of concurrent syncs.
-    pub depth: u32,
+    pub sync_depth: u32,
     /// One sync covers all that was written before it began.
     pub group_commit: bool,
     /// Bytes per second; 0 is unlimited.
@@ -30,9 +30,9 @@ pub struct DiskProfile {
 impl Default for DiskProfile {
     fn default() -> Self {
         Self {
-            write: DelayDistribution::Constant(Duration::micros(50)),
-            sync: DelayDistribution::Constant(Duration::millis(1)),
-            depth: 1,
+            access_latency: DelayDistribution::Constant(Duration::micros(50)),
+            sync_latency: DelayDistribution::Constant(Duration::millis(1)),
+            sync_depth: 1,
             group_commit: true,
             bandwidth: 0,
             durability_lag: None,
@@ -52,26 +52,26 @@ pub struct WriteTiming {
 pub struct Disk {
     pub profile: DiskProfile,
     busy_until: Time,
-    last: WriteTiming,
+    last_write: WriteTiming,
     /// The time at which each of the `sync_depth` sync slots becomes free.
-    syncs: Vec<Time>,
+    sync_slots: Vec<Time>,
     /// Start and end time.
     last_sync: Option<(Time, Time)>,
     pending_acks: VecDeque<Time>,
     peak_queue_len: u32,
 }
 
-pub const DEPTH_MAX: u32 = 256;
+pub const MAX_SYNC_DEPTH: u32 = 256;
 
 impl Disk {
     #[must_use]
     pub fn new(profile: DiskProfile) -> Self {
-        let last = WriteTiming { acked_at: Time::ZERO, durable_at: Time::ZERO };
+        let last_write = WriteTiming { acked_at: Time::ZERO, durable_at: Time::ZERO };
         Self {
             profile,
             busy_until: Time::ZERO,
-            last,
-            syncs: Vec::new(),
+            last_write,
+            sync_slots: Vec::new(),
             last_sync: None,
             pending_acks: VecDeque::new(),
             peak_queue_len: 0,
@@ -88,20 +88,20 @@ impl Disk {
         &mut self,
         now: Time,
         (bytes, seeks): (u64, u32),
-        slowdown: u32,
+        slowdown_percent: u32,
         rng: &mut Rng,
     ) -> Time {
         let start = now.max(self.busy_until);
         let transfer_time = Duration::for_transfer(bytes, self.profile.bandwidth);
-        let seek_time =
-            (0..seeks).fold(Duration::ZERO, |all, _| all + self.profile.write.sample(rng));
-        self.busy_until = start + (seek_time + transfer_time).scaled(slowdown);
+        let seek_time = (0..seeks)
+            .fold(Duration::ZERO, |total, _| total + self.profile.access_latency.sample(rng));
+        self.busy_until = start + (seek_time + transfer_time).scaled(slowdown_percent);
         self.busy_until
     }
 
     /// Queues a read and returns its completion time.
-    pub fn read(&mut self, now: Time, bytes: u64, slowdown: u32, rng: &mut Rng) -> Time {
-        self.transfer(now, (bytes, 1), slowdown, rng)
+    pub fn read(&mut self, now: Time, bytes: u64, slowdown_percent: u32, rng: &mut Rng) -> Time {
+        self.transfer(now, (bytes, 1), slowdown_percent, rng)
     }
 
     /// Queues a write of `(bytes, seeks)`. Writes complete in order.
@@ -109,57 +109,65 @@ impl Disk {
         &mut self,
         now: Time,
         size: (u64, u32),
-        slowdown: u32,
+        slowdown_percent: u32,
         rng: &mut Rng,
     ) -> WriteTiming {
-        let written = self.transfer(now, size, slowdown, rng);
-        let synced = self.schedule_sync(written, slowdown, rng);
+        let transferred_at = self.transfer(now, size, slowdown_percent, rng);
+        let synced_at = self.schedule_sync(transferred_at, slowdown_percent, rng);
         let timing = match self.profile.durability_lag {
-            None => WriteTiming { acked_at: synced, durable_at: synced },
-            Some(lag) => WriteTiming { acked_at: written, durable_at: synced + lag },
+            None => WriteTiming { acked_at: synced_at, durable_at: synced_at },
+            Some(lag) => WriteTiming { acked_at: transferred_at, durable_at: synced_at + lag },
         };
-        self.last = WriteTiming {
-            acked_at: timing.acked_at.max(self.last.acked_at),
-            durable_at: timing.durable_at.max(self.last.durable_at),
+        self.last_write = WriteTiming {
+            acked_at: timing.acked_at.max(self.last_write.acked_at),
+            durable_at: timing.durable_at.max(self.last_write.durable_at),
         };
         while self.pending_acks.front().is_some_and(|due| *due <= now) {
             self.pending_acks.pop_front();
         }
-        self.pending_acks.push_back(self.last.acked_at);
+        self.pending_acks.push_back(self.last_write.acked_at);
         self.peak_queue_len = self.peak_queue_len.max(self.pending_acks.len() as u32);
-        self.last
+        self.last_write
     }
 
     /// Returns the end time of the sync that covers a transfer ending at `transferred_at`.
-    fn schedule_sync(&mut self, written: Time, slowdown: u32, rng: &mut Rng) -> Time {
-        if let Some((begins, done)) = self.last_sync
+    fn schedule_sync(
+        &mut self,
+        transferred_at: Time,
+        slowdown_percent: u32,
+        rng: &mut Rng,
+    ) -> Time {
+        if let Some((sync_start, sync_end)) = self.last_sync
             && self.profile.group_commit
-            && written <= begins
+            && transferred_at <= sync_start
         {
-            return done;
+            return sync_end;
         }
-        self.syncs.resize(self.profile.depth.clamp(1, DEPTH_MAX) as usize, Time::ZERO);
-        let length = self.profile.sync.sample(rng).scaled(slowdown);
-        let Some(first) = self.syncs.iter_mut().min() else { return written + length };
-        let begins = written.max(*first);
-        *first = begins + length;
-        self.last_sync = Some((begins, *first));
-        *first
+        self.sync_slots
+            .resize(self.profile.sync_depth.clamp(1, MAX_SYNC_DEPTH) as usize, Time::ZERO);
+        let latency = self.profile.sync_latency.sample(rng).scaled(slowdown_percent);
+        let Some(earliest_slot) = self.sync_slots.iter_mut().min() else {
+            return transferred_at + latency;
+        };
+        let sync_start = transferred_at.max(*earliest_slot);
+        *earliest_slot = sync_start + latency;
+        self.last_sync = Some((sync_start, *earliest_slot));
+        *earliest_slot
     }
 
     /// Acknowledgement time of the latest write.
     #[must_use]
     pub fn acked_at(&self) -> Time {
-        self.last.acked_at
+        self.last_write.acked_at
     }
 
     /// Discards queued work on power loss.
-    pub fn stop(&mut self, now: Time) {
+    pub fn power_off(&mut self, now: Time) {
         self.busy_until = now;
-        self.syncs.clear();
+        self.sync_slots.clear();
         self.pending_acks.clear();
         self.last_sync = None;
-        self.last = WriteTiming { acked_at: now, durable_at: now };
+        self.last_write = WriteTiming { acked_at: now, durable_at: now };
     }
 }
 
@@ -192,16 +200,22 @@ mod tests {
             assert_eq!(disk.peak_queue_len(), peak, "at {at}");
         }
         // Power loss clears the queue.
-        disk.stop(Time(10_002));
+        disk.power_off(Time(10_002));
         disk.write(Time(10_003), (1, 1), 100, &mut rng);
         assert_eq!((disk.pending_acks.len(), disk.peak_queue_len()), (1, 3));
     }
 
-    fn durable_times(depth: u32, grouped: bool, writes: &[u64]) -> Vec<u64> {
+    fn durable_times(sync_depth: u32, grouped: bool, writes: &[u64]) -> Vec<u64> {
         let (write, sync) = (Duration::micros(10), Duration::millis(100));
-        let (write, sync) = (DelayDistribution::Constant(write), DelayDistribution::Constant(sync));
-        let profile =
-            DiskProfile { write, sync, depth, group_commit: grouped, ..DiskProfile::default() };
+        let (access_latency, sync_latency) =
+            (DelayDistribution::Constant(write), DelayDistribution::Constant(sync));
+        let profile = DiskProfile {
+            access_latency,
+            sync_latency,
+            sync_depth,
+            group_commit: grouped,
+            ..DiskProfile::default()
+        };
         let (mut disk, mut rng) = (Disk::new(profile), Rng::derive(1, 1));
         writes.iter().map(|at| disk.write(Time(*at), (1, 1), 100, &mut rng).durable_at.0).collect()
     }
@@ -212,9 +226,9 @@ mod tests {
         // Writes 2 and 3 arrive during the first sync and share the second; write 4 just misses it.
         let grouped = [100_010, 200_010, 200_010, 300_010, 400_010];
         assert_eq!(durable_times(1, true, &writes), grouped);
-        let single = [100_010, 200_010, 300_010, 400_010, 500_010];
-        assert_eq!(durable_times(1, false, &writes), single);
-        let deep = [100_010, 100_020, 200_010, 200_020, 400_010];
-        assert_eq!(durable_times(2, false, &writes), deep);
+        let ungrouped = [100_010, 200_010, 300_010, 400_010, 500_010];
+        assert_eq!(durable_times(1, false, &writes), ungrouped);
+        let depth_two = [100_010, 100_020, 200_010, 200_020, 400_010];
+        assert_eq!(durable_times(2, false, &writes), depth_two);
     }
 }

@@ -14,24 +14,27 @@ pub struct LinkProfile {
     /// Bytes per second; 0 is unlimited. Excess traffic queues.
     pub bandwidth: u64,
     /// Probability that a message is dropped.
-    pub loss: u32,
+    pub loss_ppm: u32,
     /// Probability that a message is delivered twice.
-    pub duplicate: u32,
+    pub duplicate_ppm: u32,
     /// Probability in ppm that a message is exempt from FIFO order.
-    pub reorder: u32,
+    pub reorder_ppm: u32,
     /// Delay multiplier in percent.
-    pub slowdown: u32,
+    pub slowdown_percent: u32,
 }
 
 impl Default for LinkProfile {
     fn default() -> Self {
         Self {
-            latency: DelayDistribution::Uniform(Duration::micros(500), Duration::micros(1_500)),
+            latency: DelayDistribution::Uniform {
+                low: Duration::micros(500),
+                high: Duration::micros(1_500),
+            },
             bandwidth: 100_000_000,
-            loss: 0,
-            duplicate: 0,
-            reorder: 0,
-            slowdown: 100,
+            loss_ppm: 0,
+            duplicate_ppm: 0,
+            reorder_ppm: 0,
+            slowdown_percent: 100,
         }
     }
 }
@@ -40,9 +43,10 @@ impl LinkProfile {
     /// Heuristic degradation score; higher is worse.
     #[must_use]
     pub fn severity(&self) -> u32 {
-        let fault_ppm = self.loss.saturating_add(self.duplicate).saturating_add(self.reorder);
+        let fault_ppm =
+            self.loss_ppm.saturating_add(self.duplicate_ppm).saturating_add(self.reorder_ppm);
         super::trace::Unhashed::severity(
-            self.latency.median().scaled(self.slowdown).0,
+            self.latency.median().scaled(self.slowdown_percent).0,
             self.bandwidth,
             fault_ppm,
         )
@@ -59,7 +63,7 @@ pub enum NodeSelector {
 
 impl NodeSelector {
     /// Adds a new node to the explicit list.
-    fn admit(&mut self, node: NodeId) {
+    fn add_to_list(&mut self, node: NodeId) {
         let (Self::Only(nodes) | Self::AllExcept(nodes)) = self;
         if !nodes.contains(&node) {
             nodes.push(node);
@@ -88,20 +92,20 @@ pub struct LinkRule {
 pub struct LinkChange {
     pub latency: Option<DelayDistribution>,
     pub bandwidth: Option<u64>,
-    pub loss: Option<u32>,
-    pub duplicate: Option<u32>,
-    pub reorder: Option<u32>,
-    pub slowdown: Option<u32>,
+    pub loss_ppm: Option<u32>,
+    pub duplicate_ppm: Option<u32>,
+    pub reorder_ppm: Option<u32>,
+    pub slowdown_percent: Option<u32>,
 }
 
 impl LinkChange {
     pub fn apply(&self, profile: &mut LinkProfile) {
         profile.latency = self.latency.unwrap_or(profile.latency);
         profile.bandwidth = self.bandwidth.unwrap_or(profile.bandwidth);
-        profile.loss = self.loss.unwrap_or(profile.loss);
-        profile.duplicate = self.duplicate.unwrap_or(profile.duplicate);
-        profile.reorder = self.reorder.unwrap_or(profile.reorder);
-        profile.slowdown = self.slowdown.unwrap_or(profile.slowdown);
+        profile.loss_ppm = self.loss_ppm.unwrap_or(profile.loss_ppm);
+        profile.duplicate_ppm = self.duplicate_ppm.unwrap_or(profile.duplicate_ppm);
+        profile.reorder_ppm = self.reorder_ppm.unwrap_or(profile.reorder_ppm);
+        profile.slowdown_percent = self.slowdown_percent.unwrap_or(profile.slowdown_percent);
     }
 }
 
@@ -161,7 +165,7 @@ struct Nic {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LinkOutcome {
     Arrives(Time),
-    Duplicated(Time, Time),
+    Duplicated { original_at: Time, duplicate_at: Time },
     Lost,
     Partitioned,
 }
@@ -174,11 +178,11 @@ pub struct Network {
     rules: Vec<LinkRule>,
     partitions: Vec<NetworkPartition>,
     /// Shared between clones; rarely changes after startup.
-    named: Rc<Vec<NamedSides>>,
+    side_names: Rc<Vec<NamedSides>>,
     stream_ids: Vec<u64>,
     /// One-based index into `links` by sender and receiver; 0 if absent. Rows are shared between
     /// clones, as the size is quadratic.
-    table: Vec<Rc<[u32]>>,
+    link_index: Vec<Rc<[u32]>>,
     /// `(sender, receiver, link)`, in order of first use.
     links: Vec<(NodeId, NodeId, Link)>,
     /// Empty until a NIC limit is set.
@@ -186,7 +190,7 @@ pub struct Network {
 }
 
 /// How long a node's message to itself takes.
-const LOOPBACK: Duration = Duration::micros(20);
+const LOOPBACK_LATENCY: Duration = Duration::micros(20);
 
 impl Network {
     #[must_use]
@@ -196,18 +200,18 @@ impl Network {
             base,
             rules: Vec::new(),
             partitions: Vec::new(),
-            named: Rc::default(),
+            side_names: Rc::default(),
             stream_ids: Vec::new(),
-            table: Vec::new(),
+            link_index: Vec::new(),
             links: Vec::new(),
             nics: Vec::new(),
         }
     }
 
     /// Adds a node; `stream_id` seeds the RNGs of its links.
-    pub fn add(&mut self, stream_id: u64) {
+    pub fn add_node(&mut self, stream_id: u64) {
         self.stream_ids.push(stream_id);
-        self.table.push(Rc::default());
+        self.link_index.push(Rc::default());
     }
 
     /// Applies a rule and returns its index.
@@ -267,49 +271,49 @@ impl Network {
 
     /// An active partition with its side names, which may be empty.
     #[must_use]
-    pub fn partition(&self, number: u32) -> Option<(&NetworkPartition, SideNames<'_>)> {
-        let at = number as usize;
-        Some((self.partitions.get(at)?, self.names_of(&FaultIndex::Partition(at))))
+    pub fn partition(&self, index: u32) -> Option<(&NetworkPartition, SideNames<'_>)> {
+        let index = index as usize;
+        Some((self.partitions.get(index)?, self.names_of(&FaultIndex::Partition(index))))
     }
 
     /// A rule with its side names, which may be empty.
     #[must_use]
-    pub fn rule(&self, number: u32) -> Option<(&LinkRule, SideNames<'_>)> {
-        let at = number as usize;
-        Some((self.rules.get(at)?, self.names_of(&FaultIndex::Rule(at))))
+    pub fn rule(&self, index: u32) -> Option<(&LinkRule, SideNames<'_>)> {
+        let index = index as usize;
+        Some((self.rules.get(index)?, self.names_of(&FaultIndex::Rule(index))))
     }
 
     fn names_of(&self, target: &FaultIndex) -> SideNames<'_> {
-        let named = self.named.iter().find(|named| named.target == *target);
+        let named = self.side_names.iter().find(|named| named.target == *target);
         named.map_or((&[], &[]), |named| (&*named.first, &*named.second))
     }
 
     fn record_names(&mut self, target: FaultIndex, first: &[String], second: &[String]) {
         if !first.is_empty() || !second.is_empty() {
             let (first, second) = (first.into(), second.into());
-            Rc::make_mut(&mut self.named).push(NamedSides { target, first, second });
+            Rc::make_mut(&mut self.side_names).push(NamedSides { target, first, second });
         }
     }
 
     /// Adds a new node to every rule and partition side that names it. The node must have no links
     /// yet.
-    pub fn admit(&mut self, node: NodeId, has_name: impl Fn(&str) -> bool) {
-        for named in &*self.named {
+    pub fn apply_faults_to_new_node(&mut self, node: NodeId, has_name: impl Fn(&str) -> bool) {
+        for named in &*self.side_names {
             let sides = match named.target {
-                FaultIndex::Rule(at) => {
-                    self.rules.get_mut(at).map(|rule| (&mut rule.from, &mut rule.to))
+                FaultIndex::Rule(index) => {
+                    self.rules.get_mut(index).map(|rule| (&mut rule.from, &mut rule.to))
                 }
-                FaultIndex::Partition(at) => self
+                FaultIndex::Partition(index) => self
                     .partitions
-                    .get_mut(at)
+                    .get_mut(index)
                     .map(|partition| (&mut partition.left, &mut partition.right)),
             };
             let Some((first, second)) = sides else { continue };
             if named.first.iter().any(|name| has_name(name)) {
-                first.admit(node);
+                first.add_to_list(node);
             }
             if named.second.iter().any(|name| has_name(name)) {
-                second.admit(node);
+                second.add_to_list(node);
             }
         }
     }
@@ -317,8 +321,8 @@ impl Network {
     /// Removes all partitions; link rules stay in effect.
     pub fn heal(&mut self) {
         self.partitions.clear();
-        if self.named.iter().any(|named| matches!(named.target, FaultIndex::Partition(_))) {
-            Rc::make_mut(&mut self.named)
+        if self.side_names.iter().any(|named| matches!(named.target, FaultIndex::Partition(_))) {
+            Rc::make_mut(&mut self.side_names)
                 .retain(|named| matches!(named.target, FaultIndex::Rule(_)));
         }
         for (_, _, link) in &mut self.links {
@@ -356,11 +360,11 @@ impl Network {
     /// Slowdown of a node's outgoing links in percent; 100 unless the rule targets specific nodes.
     #[must_use]
     pub fn slowdown(&self, node: NodeId) -> u32 {
-        let of_all = |rule: &&LinkRule| {
+        let covers_all_outgoing = |rule: &&LinkRule| {
             rule.from.contains(node) && matches!(rule.to, NodeSelector::AllExcept(_))
         };
-        let mut rules = self.rules.iter().rev().filter(of_all);
-        let last = rules.find_map(|rule| Some((rule.change.slowdown?, &rule.from)));
+        let mut rules = self.rules.iter().rev().filter(covers_all_outgoing);
+        let last = rules.find_map(|rule| Some((rule.change.slowdown_percent?, &rule.from)));
         last.filter(|(_, from)| matches!(from, NodeSelector::Only(_)))
             .map_or(100, |(slowdown, _)| slowdown)
     }
@@ -372,12 +376,12 @@ impl Network {
 
     pub fn transmit(&mut self, now: Time, from: NodeId, to: NodeId, bytes: u64) -> LinkOutcome {
         if from == to {
-            return LinkOutcome::Arrives(now + LOOPBACK);
+            return LinkOutcome::Arrives(now + LOOPBACK_LATENCY);
         }
         let departure = match self.nics.get_mut(from.index()) {
             Some(nic) if nic.rate > 0 => {
                 nic.busy_until = now.max(nic.busy_until) + Duration::for_transfer(bytes, nic.rate);
-                while nic.departures.front().is_some_and(|left| *left <= now) {
+                while nic.departures.front().is_some_and(|departed_at| *departed_at <= now) {
                     nic.departures.pop_front();
                 }
                 nic.departures.push_back(nic.busy_until);
@@ -390,35 +394,46 @@ impl Network {
         if link.partitioned {
             return LinkOutcome::Partitioned;
         }
-        let LinkProfile { latency, bandwidth, loss, duplicate, reorder, slowdown } = link.profile;
-        if link.rng.bernoulli(loss) {
+        let LinkProfile {
+            latency,
+            bandwidth,
+            loss_ppm,
+            duplicate_ppm,
+            reorder_ppm,
+            slowdown_percent,
+        } = link.profile;
+        if link.rng.bernoulli(loss_ppm) {
             return LinkOutcome::Lost;
         }
         let start = departure.max(link.busy_until);
-        let sending = Duration::for_transfer(bytes, bandwidth);
-        link.busy_until = start + sending.scaled(slowdown);
-        let mut due = link.busy_until + latency.sample(&mut link.rng).scaled(slowdown);
-        if !link.rng.bernoulli(reorder) {
+        let transfer_time = Duration::for_transfer(bytes, bandwidth);
+        link.busy_until = start + transfer_time.scaled(slowdown_percent);
+        let mut due = link.busy_until + latency.sample(&mut link.rng).scaled(slowdown_percent);
+        if !link.rng.bernoulli(reorder_ppm) {
             due = due.max(link.last_due);
             link.last_due = due;
         }
-        if link.rng.bernoulli(duplicate) {
-            let duplicate_due = link.busy_until + latency.sample(&mut link.rng).scaled(slowdown);
-            return LinkOutcome::Duplicated(due, duplicate_due.max(due));
+        if link.rng.bernoulli(duplicate_ppm) {
+            let duplicate_due =
+                link.busy_until + latency.sample(&mut link.rng).scaled(slowdown_percent);
+            return LinkOutcome::Duplicated {
+                original_at: due,
+                duplicate_at: duplicate_due.max(due),
+            };
         }
         LinkOutcome::Arrives(due)
     }
 
     #[inline(always)]
     fn link(&mut self, from: NodeId, to: NodeId) -> &mut Link {
-        let entry = self.table.as_slice()[from.index()].get(to.index()).copied().unwrap_or(0);
+        let entry = self.link_index.as_slice()[from.index()].get(to.index()).copied().unwrap_or(0);
         let index = if entry > 0 { entry as usize - 1 } else { self.create_link(from, to) };
         &mut self.links.as_mut_slice()[index].2
     }
 
     #[cold]
     fn create_link(&mut self, from: NodeId, to: NodeId) -> usize {
-        let row = &mut self.table[from.index()];
+        let row = &mut self.link_index[from.index()];
         if row.len() <= to.index() {
             let mut longer = row.to_vec();
             longer.resize((to.index() + 1).next_multiple_of(16), 0);
@@ -446,8 +461,8 @@ mod tests {
 
     fn network(change: LinkChange) -> Network {
         let mut network = Network::new(1, LinkProfile::default());
-        for name in 0..3 {
-            network.add(name);
+        for stream_id in 0..3 {
+            network.add_node(stream_id);
         }
         let everyone = NodeSelector::AllExcept(vec![]);
         network.add_rule(LinkRule { from: everyone.clone(), to: everyone, change });
@@ -455,7 +470,7 @@ mod tests {
     }
 
     #[test]
-    fn a_large_message_takes_its_time_and_delays_what_is_behind_it() {
+    fn bandwidth_limit_causes_head_of_line_blocking() {
         let latency = Some(DelayDistribution::Constant(Duration::millis(1)));
         let mut network =
             network(LinkChange { bandwidth: Some(1_000_000), latency, ..LinkChange::default() });
@@ -501,22 +516,27 @@ mod tests {
     }
 
     #[test]
-    fn messages_keep_their_order_unless_the_link_may_reorder() {
-        let wild = Some(DelayDistribution::Uniform(Duration::ZERO, Duration::millis(100)));
-        let order = |reorder| {
-            let change =
-                LinkChange { latency: wild, reorder: Some(reorder), ..LinkChange::default() };
+    fn links_are_fifo_unless_reordering_is_enabled() {
+        let jittery =
+            Some(DelayDistribution::Uniform { low: Duration::ZERO, high: Duration::millis(100) });
+        let count_inversions = |reorder| {
+            let change = LinkChange {
+                latency: jittery,
+                reorder_ppm: Some(reorder),
+                ..LinkChange::default()
+            };
             let mut network = network(change);
-            let dues: Vec<LinkOutcome> =
-                (0..50).map(|at| network.transmit(Time(at), NodeId(0), NodeId(1), 1)).collect();
-            dues.windows(2)
+            let arrivals: Vec<LinkOutcome> =
+                (0..50).map(|now| network.transmit(Time(now), NodeId(0), NodeId(1), 1)).collect();
+            arrivals
+                .windows(2)
                 .filter(|pair| match pair {
-                    [LinkOutcome::Arrives(one), LinkOutcome::Arrives(two)] => two < one,
+                    [LinkOutcome::Arrives(first), LinkOutcome::Arrives(second)] => second < first,
                     _ => true,
                 })
                 .count()
         };
-        assert_eq!(order(0), 0);
-        assert!(order(1_000_000) > 5);
+        assert_eq!(count_inversions(0), 0);
+        assert!(count_inversions(1_000_000) > 5);
     }
 }

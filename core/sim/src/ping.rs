@@ -26,8 +26,8 @@ pub enum PingMessage {
 }
 
 tagged!(PingMessage {
-    0 Ping(a),
-    1 Pong(a),
+    0 Ping(payload),
+    1 Pong(payload),
 });
 
 impl Machine for Ping {

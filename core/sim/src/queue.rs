@@ -24,8 +24,8 @@ pub struct EventQueue<T> {
 /// A 4-ary heap has half the depth of a binary heap, and siblings share a cache line.
 const ARITY: usize = 4;
 /// Distance of `horizon` from the last popped item.
-const NEAR: Duration = Duration::millis(8);
-const NEAR_MAX: usize = 32;
+const NEAR_WINDOW: Duration = Duration::millis(8);
+const MAX_NEAR_KEYS: usize = 32;
 
 impl<T> Default for EventQueue<T> {
     fn default() -> Self {
@@ -54,18 +54,18 @@ impl<T> EventQueue<T> {
     fn insert_key(&mut self, due: Time, slot: u32) {
         let key = u128::from(due.0) << 64 | u128::from(self.next_seq) << 32 | u128::from(slot);
         self.next_seq = self.next_seq.wrapping_add(1);
-        if due >= self.horizon || self.near.len() >= NEAR_MAX {
+        if due >= self.horizon || self.near.len() >= MAX_NEAR_KEYS {
             self.heap.push(key);
             return self.sift_up(self.heap.len() - 1);
         }
-        let mut at = self.near.len();
+        let mut index = self.near.len();
         self.near.push(key);
         let near = self.near.as_mut_slice();
-        while at > 0 && (near[at - 1] >> 64) as u64 <= due.0 {
-            near[at] = near[at - 1];
-            at -= 1;
+        while index > 0 && (near[index - 1] >> 64) as u64 <= due.0 {
+            near[index] = near[index - 1];
+            index -= 1;
         }
-        near[at] = key;
+        near[index] = key;
     }
 
     #[must_use]
@@ -77,16 +77,16 @@ impl<T> EventQueue<T> {
     #[inline]
     pub fn pop(&mut self) -> Option<(Time, T)> {
         let key = match (self.near.last(), self.heap.first()) {
-            (near, Some(&far)) if near.is_none_or(|near| far < *near) => {
+            (near, Some(&heap_min)) if near.is_none_or(|near| heap_min < *near) => {
                 let last = self.heap.pop()?;
                 if !self.heap.is_empty() {
                     self.sift_down(last);
                 }
-                far
+                heap_min
             }
             _ => self.near.pop()?,
         };
-        self.horizon = Time((key >> 64) as u64) + NEAR;
+        self.horizon = Time((key >> 64) as u64) + NEAR_WINDOW;
         let slot = key as u32;
         self.free.push(slot);
         let item = self.slab.as_mut_slice()[slot as usize].take()?;
@@ -122,12 +122,12 @@ impl<T> EventQueue<T> {
         self.heap.append(&mut self.near);
         // A sorted list is a heap.
         self.heap.sort_unstable();
-        let at = self.heap.iter().position(|key| {
+        let index = self.heap.iter().position(|key| {
             self.slab[*key as u32 as usize]
                 .as_ref()
                 .is_some_and(|item| predicate(Time((key >> 64) as u64), item))
         })?;
-        let key = self.heap.remove(at);
+        let key = self.heap.remove(index);
         self.free.push(key as u32);
         let item = self.slab[key as u32 as usize].take()?;
         Some((Time((key >> 64) as u64), item))
@@ -143,39 +143,39 @@ impl<T> EventQueue<T> {
         self.len() == 0
     }
 
-    fn sift_up(&mut self, mut at: usize) {
+    fn sift_up(&mut self, mut index: usize) {
         let heap = self.heap.as_mut_slice();
-        let key = heap[at];
-        while at > 0 {
-            let parent = (at - 1) / ARITY;
+        let key = heap[index];
+        while index > 0 {
+            let parent = (index - 1) / ARITY;
             if heap[parent] <= key {
                 break;
             }
-            heap[at] = heap[parent];
-            at = parent;
+            heap[index] = heap[parent];
+            index = parent;
         }
-        heap[at] = key;
+        heap[index] = key;
     }
 
     fn sift_down(&mut self, key: u128) {
         let heap = self.heap.as_mut_slice();
-        let mut at = 0;
+        let mut index = 0;
         let len = heap.len();
         loop {
-            let first = at * ARITY + 1;
-            if first >= len {
+            let first_child = index * ARITY + 1;
+            if first_child >= len {
                 break;
             }
-            let (least, next) = match heap.get(first..first + ARITY) {
+            let (min_child, min_key) = match heap.get(first_child..first_child + ARITY) {
                 // A pairwise tournament compiles to branchless code.
-                Some(&[one, two, three, four]) => {
-                    let left = if two < one { (first + 1, two) } else { (first, one) };
-                    let right = if four < three { (first + 3, four) } else { (first + 2, three) };
+                Some(&[a, b, c, d]) => {
+                    let left = if b < a { (first_child + 1, b) } else { (first_child, a) };
+                    let right = if d < c { (first_child + 3, d) } else { (first_child + 2, c) };
                     if right.1 < left.1 { right } else { left }
                 }
                 _ => {
-                    let mut best = (first, heap[first]);
-                    let mut other = first + 1;
+                    let mut best = (first_child, heap[first_child]);
+                    let mut other = first_child + 1;
                     while other < len {
                         if heap[other] < best.1 {
                             best = (other, heap[other]);
@@ -185,13 +185,13 @@ impl<T> EventQueue<T> {
                     best
                 }
             };
-            if key <= next {
+            if key <= min_key {
                 break;
             }
-            heap[at] = next;
-            at = least;
+            heap[index] = min_key;
+            index = min_child;
         }
-        heap[at] = key;
+        heap[index] = key;
     }
 }
 
@@ -229,15 +229,18 @@ mod tests {
                 queue.push(due, number);
                 list.insert(list.partition_point(|it| *it < (due, number)), (due, number));
             } else if number % 97 == 0 {
-                let at = list.iter().position(|it| it.1 % 3 == 0);
-                assert_eq!(queue.remove_first(|_, it| it % 3 == 0), at.map(|at| list.remove(at)));
+                let index = list.iter().position(|it| it.1 % 3 == 0);
+                assert_eq!(
+                    queue.remove_first(|_, it| it % 3 == 0),
+                    index.map(|index| list.remove(index))
+                );
             } else {
                 now = queue.next_due().unwrap_or(now);
                 assert_eq!(queue.pop(), (!list.is_empty()).then(|| list.remove(0)));
             }
             assert_eq!(queue.next_due(), list.first().map(|it| it.0));
             assert_eq!((queue.len(), queue.iter().count()), (list.len(), list.len()));
-            was_full |= queue.near.len() == NEAR_MAX;
+            was_full |= queue.near.len() == MAX_NEAR_KEYS;
         }
         assert!(was_full);
     }

@@ -98,53 +98,53 @@ pub enum Fault {
     Wiped,
     Corrupted,
     /// Torn writes are enabled for the node's next crash.
-    TearArmed,
+    TornWritesEnabled,
     /// Outcome counts for in-flight writes after a crash with torn writes enabled, or after an I/O
     /// error.
-    Torn {
+    WritesTorn {
         lost: u32,
-        kept: u32,
+        applied: u32,
         torn: u32,
     },
     WriteFailed(WriteError),
     /// A node stopped its own process.
     Halted,
     /// Acknowledged writes were lost because fsync lied.
-    Unsynced {
+    UnsyncedWritesLost {
         writes: u32,
     },
     ClockSkewed {
-        by: i64,
+        offset_micros: i64,
     },
-    ClockRate {
+    ClockDrift {
         /// In ppm; positive is fast.
-        drift: i32,
+        drift_ppm: i32,
     },
     /// A network partition began.
     Partitioned {
-        number: u32,
+        partition_index: u32,
     },
     /// All partitions were removed.
     Healed,
     /// A link rule was added.
-    Network {
-        rule: Unhashed,
+    LinkRuleAdded {
+        rule_index: Unhashed,
     },
     /// The disk profile changed, with severity scores before and after.
-    Disk {
+    DiskChanged {
         before: Unhashed,
         after: Unhashed,
     },
     /// An in-flight message was delayed.
     Delayed {
-        by: u64,
+        delay_micros: u64,
     },
     /// An in-flight message was duplicated.
     Duplicated,
     /// An in-flight message was mutated, which is outside the protocols' fault model.
     Mutated,
     /// CPU cost or NIC rate changed, with severity scores before and after.
-    NodeCost {
+    NodeCostChanged {
         before: Unhashed,
         after: Unhashed,
     },
@@ -157,21 +157,21 @@ tagged!(Fault {
     3 Resumed,
     4 Wiped,
     5 Corrupted,
-    6 TearArmed,
-    7 Torn { lost, kept, torn },
-    8 WriteFailed(a),
+    6 TornWritesEnabled,
+    7 WritesTorn { lost, applied, torn },
+    8 WriteFailed(payload),
     9 Halted,
-    10 Unsynced { writes },
-    11 ClockSkewed { by },
-    12 ClockRate { drift },
-    13 Partitioned { number },
+    10 UnsyncedWritesLost { writes },
+    11 ClockSkewed { offset_micros },
+    12 ClockDrift { drift_ppm },
+    13 Partitioned { partition_index },
     14 Healed,
-    15 Network { rule },
-    16 Disk { before, after },
-    17 Delayed { by },
+    15 LinkRuleAdded { rule_index },
+    16 DiskChanged { before, after },
+    17 Delayed { delay_micros },
     18 Duplicated,
     19 Mutated,
-    20 NodeCost { before, after },
+    20 NodeCostChanged { before, after },
 });
 
 impl<M: Machine> Event<M> {

@@ -17,7 +17,7 @@ pub use cpu::{CpuLoad, NodeCostChange};
 use shardlab_base::hash::tagged;
 use shardlab_base::machine::{Context, Effect, Input, Machine, RequestId, WriteError};
 use shardlab_base::{Duration, NodeId, Rng, Time};
-use slot::{NodeSlot, Pending, PendingWrite, TraceWriter};
+use slot::{NodeSlot, PendingWrite, ScheduledEvent, TraceWriter};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize)]
 #[repr(u8)]
@@ -31,7 +31,7 @@ pub enum PowerState {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct InFlightMessage {
     /// Sequence number of the send event.
-    pub sent: u32,
+    pub send_seq: u32,
     pub from: NodeId,
     pub to: NodeId,
     pub sent_at: Time,
@@ -48,7 +48,7 @@ pub enum MessageFault {
 
 tagged!(MessageFault {
     0 Drop,
-    1 Delay(a),
+    1 Delay(payload),
     2 Duplicate,
 });
 
@@ -57,17 +57,17 @@ tagged!(MessageFault {
 pub struct World<M: Machine> {
     seed: u64,
     now: Time,
-    queue: EventQueue<Pending<M>>,
+    queue: EventQueue<ScheduledEvent<M>>,
     nodes: Vec<NodeSlot<M>>,
     network: Network,
     trace: TraceWriter,
-    requests: u32,
+    next_request_id: u32,
     effects: Vec<Effect<M>>,
     /// Empty effect buffers, pooled for reuse.
-    spare: Vec<Vec<Effect<M>>>,
+    buffer_pool: Vec<Vec<Effect<M>>>,
 }
 
-const SPARE_MAX: usize = 16;
+const MAX_POOLED_BUFFERS: usize = 16;
 
 impl<M: Machine> World<M> {
     #[must_use]
@@ -79,16 +79,16 @@ impl<M: Machine> World<M> {
             nodes: Vec::new(),
             network: Network::new(seed, links),
             trace: TraceWriter { seq: 0, hash: seed },
-            requests: 0,
+            next_request_id: 0,
             effects: Vec::new(),
-            spare: Vec::new(),
+            buffer_pool: Vec::new(),
         }
     }
 
     /// Adds a stopped node. Its RNG depends on `stream_id`, not on its index.
     pub fn add(&mut self, stream_id: u64, config: M::Config, disk: DiskProfile) -> NodeId {
         let id = NodeId(self.nodes.len() as u32);
-        self.network.add(stream_id);
+        self.network.add_node(stream_id);
         self.nodes.push(NodeSlot {
             durable: M::new_disk(&config),
             config,
@@ -100,14 +100,14 @@ impl<M: Machine> World<M> {
             disk: Disk::new(disk),
             pending_writes: VecDeque::new(),
             unsynced: VecDeque::new(),
-            writes: 0,
+            write_seq: 0,
             completed_writes: 0,
             tear_on_crash: false,
             timers: Vec::new(),
             timer_seq: 0,
             backlog: Vec::new(),
             cpu: None,
-            slowdown: 100,
+            slowdown_percent: 100,
             last_write_error: None,
         });
         id
@@ -177,7 +177,7 @@ impl<M: Machine> World<M> {
     }
 
     #[must_use]
-    pub fn undurable_writes(&self, node: NodeId) -> usize {
+    pub fn non_durable_writes(&self, node: NodeId) -> usize {
         self.nodes.get(node.index()).map_or(0, |slot| {
             slot.pending_writes.iter().filter(|pending| pending.write.is_some()).count()
                 + slot.unsynced.len()
@@ -206,7 +206,7 @@ impl<M: Machine> World<M> {
     }
 
     pub fn in_flight(&self) -> impl Iterator<Item = (InFlightMessage, &M::Message)> {
-        self.queue.iter().filter_map(|(due, pending)| flight(due, pending))
+        self.queue.iter().filter_map(|(due, pending)| as_in_flight_message(due, pending))
     }
 
     #[must_use]
@@ -216,7 +216,10 @@ impl<M: Machine> World<M> {
 
     /// Advances time. Panics if that would skip a scheduled event.
     pub fn advance_to(&mut self, until: Time) {
-        assert!(self.next_due().is_none_or(|due| due >= until), "cannot advance past a scheduled event");
+        assert!(
+            self.next_due().is_none_or(|due| due >= until),
+            "cannot advance past a scheduled event"
+        );
         self.now = self.now.max(until);
     }
 
@@ -230,7 +233,7 @@ impl<M: Machine> World<M> {
             return true;
         }
         match pending {
-            Pending::Arrival { from, to, sent, message, .. } => {
+            ScheduledEvent::Arrival { from, to, send_seq, message, .. } => {
                 let reason = if self.network.blocks(from, to) {
                     Some(LossReason::Partitioned)
                 } else if slot.power == PowerState::Down {
@@ -239,41 +242,48 @@ impl<M: Machine> World<M> {
                     None
                 };
                 if let Some(reason) = reason {
-                    self.trace.write(out, self.now, to, sent, SimEventKind::Lost { reason });
+                    self.trace.write(out, self.now, to, send_seq, SimEventKind::Lost { reason });
                 } else if slot.cpu.is_some() {
-                    self.enqueue_message(to, from, sent, message);
+                    self.enqueue_message(to, from, send_seq, message);
                 } else {
-                    let cause =
-                        self.trace.write(out, self.now, to, sent, SimEventKind::Delivered { from });
+                    let cause = self.trace.write(
+                        out,
+                        self.now,
+                        to,
+                        send_seq,
+                        SimEventKind::Delivered { from },
+                    );
                     self.dispatch(to, cause, Input::Message { from, message }, out);
                 }
             }
-            Pending::Timer { node, incarnation, timer, number, armed } => {
-                let index = slot.timers.iter().position(|entry| entry.1 == number);
+            ScheduledEvent::Timer { node, incarnation, timer, timer_seq, set_by_seq } => {
+                let index = slot.timers.iter().position(|entry| entry.1 == timer_seq);
                 if let Some(index) = index.filter(|_| slot.incarnation == incarnation) {
                     slot.timers.swap_remove(index);
                     let cause = self.trace.write(
                         out,
                         self.now,
                         node,
-                        armed,
+                        set_by_seq,
                         SimEventKind::TimerFired(timer.clone()),
                     );
                     self.dispatch(node, cause, Input::Timer(timer), out);
                 }
             }
-            Pending::WriteDone { node, incarnation } => {
+            ScheduledEvent::WriteDone { node, incarnation } => {
                 if slot.incarnation == incarnation {
                     self.complete_write(node, out);
                 }
             }
-            Pending::Synced { incarnation, number, .. } => {
+            ScheduledEvent::Synced { incarnation, write_seq, .. } => {
                 if slot.incarnation == incarnation {
-                    sync(slot, number);
+                    sync(slot, write_seq);
                 }
             }
-            Pending::CpuDone { node, number } => self.finish_processing(node, number, out),
-            Pending::Request { node, id, request, cause } => {
+            ScheduledEvent::CpuDone { node, generation } => {
+                self.finish_processing(node, generation, out)
+            }
+            ScheduledEvent::Request { node, id, request, cause } => {
                 self.dispatch(node, cause, Input::Request { id, request: *request }, out);
             }
         }
@@ -294,7 +304,7 @@ impl<M: Machine> World<M> {
         let mut ctx = Context::new(node, now, &mut slot.rng, &mut self.effects);
         ctx.wall = slot.clock.wall(self.now);
         slot.machine = Some(M::boot(&slot.config, &slot.durable, &mut ctx));
-        self.apply(node, cause, out);
+        self.run_new_effects(node, cause, out);
     }
 
     #[must_use]
@@ -315,18 +325,20 @@ impl<M: Machine> World<M> {
         request: M::Request,
         out: &mut Vec<Event<M>>,
     ) -> RequestId {
-        let id = RequestId(self.requests);
-        self.requests += 1;
+        let id = RequestId(self.next_request_id);
+        self.next_request_id += 1;
         let kind = SimEventKind::Requested { id, request: Box::new(request.clone()) };
         let cause = self.trace.write(out, self.now, node, NO_CAUSE, kind);
         match self.power(node) {
             PowerState::Up | PowerState::Paused if self.has_queued_request(node) => {
-                let pending = Pending::Request { node, id, request: Box::new(request), cause };
+                let pending =
+                    ScheduledEvent::Request { node, id, request: Box::new(request), cause };
                 self.queue.push(self.now, pending);
             }
             PowerState::Up => self.dispatch(node, cause, Input::Request { id, request }, out),
             PowerState::Paused => {
-                let pending = Pending::Request { node, id, request: Box::new(request), cause };
+                let pending =
+                    ScheduledEvent::Request { node, id, request: Box::new(request), cause };
                 self.nodes[node.index()].backlog.push(pending);
             }
             PowerState::Down => {}
@@ -336,8 +348,9 @@ impl<M: Machine> World<M> {
 
     /// Whether a node has just resumed with buffered requests, which a new one must not overtake.
     fn has_queued_request(&self, node: NodeId) -> bool {
-        let is_request =
-            |it: &Pending<M>| matches!(it, Pending::Request { .. }) && it.node() == node;
+        let is_request = |it: &ScheduledEvent<M>| {
+            matches!(it, ScheduledEvent::Request { .. }) && it.node() == node
+        };
         self.next_due() == Some(self.now)
             && self.queue.iter().any(|(_, pending)| is_request(pending))
     }
@@ -357,29 +370,32 @@ impl<M: Machine> World<M> {
             ctx.completed_writes = slot.completed_writes;
             machine.step(input, &mut ctx);
             if !self.effects.is_empty() {
-                self.apply(node, cause, out);
+                self.run_new_effects(node, cause, out);
             }
         }
     }
 
     /// Replaces any equal timer.
-    fn set_timer(&mut self, node: NodeId, timer: M::Timer, due: Time, armed: u32) {
+    fn set_timer(&mut self, node: NodeId, timer: M::Timer, due: Time, set_by_seq: u32) {
         let slot = &mut self.nodes[node.index()];
         slot.timer_seq = slot.timer_seq.wrapping_add(1);
-        let number = slot.timer_seq;
+        let timer_seq = slot.timer_seq;
         match slot.timers.iter_mut().find(|entry| entry.0 == timer) {
-            Some(entry) => entry.1 = number,
-            None => slot.timers.push((timer.clone(), number)),
+            Some(entry) => entry.1 = timer_seq,
+            None => slot.timers.push((timer.clone(), timer_seq)),
         }
         let incarnation = slot.incarnation;
-        self.queue.push(due, Pending::Timer { node, incarnation, timer, number, armed });
+        self.queue
+            .push(due, ScheduledEvent::Timer { node, incarnation, timer, timer_seq, set_by_seq });
     }
 
     fn complete_write(&mut self, node: NodeId, out: &mut Vec<Event<M>>) {
         let slot = &mut self.nodes[node.index()];
         let Some(pending) = slot.pending_writes.pop_front() else { return };
         let PendingWrite { write, deferred, cause, bytes, delayed_sync, error } = pending;
-        let Some(write) = write else { return self.release(node, cause, deferred, out) };
+        let Some(write) = write else {
+            return self.run_deferred_effects(node, cause, deferred, out);
+        };
         if let Some(reason) = error {
             slot.last_write_error = Some(reason);
             let fault = SimEventKind::Fault(Fault::WriteFailed(reason));
@@ -395,19 +411,20 @@ impl<M: Machine> World<M> {
                 sync(slot, u32::MAX);
                 M::apply_write(&mut slot.durable, write);
             }
-            Some((number, durable_at)) => {
-                slot.unsynced.push_back((number, write));
+            Some((write_seq, durable_at)) => {
+                slot.unsynced.push_back((write_seq, write));
                 let incarnation = slot.incarnation;
-                self.queue.push(durable_at, Pending::Synced { node, incarnation, number });
+                self.queue
+                    .push(durable_at, ScheduledEvent::Synced { node, incarnation, write_seq });
             }
         }
         let cause =
             self.trace.write(out, self.now, node, cause, SimEventKind::WriteCompleted { bytes });
-        self.release(node, cause, deferred, out);
+        self.run_deferred_effects(node, cause, deferred, out);
     }
 
     /// Executes the effects deferred behind a write or fence.
-    fn release(
+    fn run_deferred_effects(
         &mut self,
         node: NodeId,
         cause: u32,
@@ -415,18 +432,18 @@ impl<M: Machine> World<M> {
         out: &mut Vec<Event<M>>,
     ) {
         core::mem::swap(&mut self.effects, &mut deferred);
-        if self.spare.len() < SPARE_MAX {
-            self.spare.push(deferred);
+        if self.buffer_pool.len() < MAX_POOLED_BUFFERS {
+            self.buffer_pool.push(deferred);
         }
         self.execute_effects(node, cause, out);
     }
 
     fn defer_effects(&mut self) -> Vec<Effect<M>> {
-        core::mem::replace(&mut self.effects, self.spare.pop().unwrap_or_default())
+        core::mem::replace(&mut self.effects, self.buffer_pool.pop().unwrap_or_default())
     }
 
     /// Executes newly emitted effects in order.
-    fn apply(&mut self, node: NodeId, cause: u32, out: &mut Vec<Event<M>>) {
+    fn run_new_effects(&mut self, node: NodeId, cause: u32, out: &mut Vec<Event<M>>) {
         if self.effects.len() > 1 {
             self.effects.reverse();
         }
@@ -441,7 +458,7 @@ impl<M: Machine> World<M> {
                     let now = self.now;
                     let size = M::message_bytes(&message);
                     let bytes = size.min(u64::from(u32::MAX)) as u32;
-                    let sent =
+                    let send_seq =
                         self.trace.write_sent(out, (now, node, cause), (to, bytes, &message));
                     let exists = to.index() < self.nodes.len();
                     let outcome = if exists {
@@ -449,21 +466,27 @@ impl<M: Machine> World<M> {
                     } else {
                         LinkOutcome::Lost
                     };
-                    let arrival =
-                        Pending::Arrival { from: node, to, sent, sent_at: now, bytes, message };
+                    let arrival = ScheduledEvent::Arrival {
+                        from: node,
+                        to,
+                        send_seq,
+                        sent_at: now,
+                        bytes,
+                        message,
+                    };
                     match outcome {
                         LinkOutcome::Arrives(due) => self.queue.push(due, arrival),
-                        LinkOutcome::Duplicated(one, two) => {
-                            self.queue.push(one, arrival.clone());
-                            self.queue.push(two, arrival);
+                        LinkOutcome::Duplicated { original_at, duplicate_at } => {
+                            self.queue.push(original_at, arrival.clone());
+                            self.queue.push(duplicate_at, arrival);
                         }
                         LinkOutcome::Lost => {
                             let reason = LossReason::Random;
-                            self.trace.write(out, now, to, sent, SimEventKind::Lost { reason });
+                            self.trace.write(out, now, to, send_seq, SimEventKind::Lost { reason });
                         }
                         LinkOutcome::Partitioned => {
                             let reason = LossReason::Partitioned;
-                            self.trace.write(out, now, to, sent, SimEventKind::Lost { reason });
+                            self.trace.write(out, now, to, send_seq, SimEventKind::Lost { reason });
                         }
                     }
                 }
@@ -473,7 +496,7 @@ impl<M: Machine> World<M> {
                 }
                 Effect::ReadDisk { timer, bytes } => {
                     let slot = &mut self.nodes[node.index()];
-                    let due = slot.disk.read(self.now, bytes, slot.slowdown, &mut slot.rng);
+                    let due = slot.disk.read(self.now, bytes, slot.slowdown_percent, &mut slot.rng);
                     self.set_timer(node, timer, due, cause);
                 }
                 Effect::CancelTimer(timer) => {
@@ -484,11 +507,15 @@ impl<M: Machine> World<M> {
                     let slot = &mut self.nodes[node.index()];
                     let bytes = M::write_bytes(&write);
                     let size = (bytes, M::write_seeks(&write));
-                    let timing = slot.disk.write(self.now, size, slot.slowdown, &mut slot.rng);
+                    let timing =
+                        slot.disk.write(self.now, size, slot.slowdown_percent, &mut slot.rng);
                     // Stay below `u32::MAX`, which is passed to `sync` to mean "all writes".
-                    slot.writes = slot.writes.wrapping_add(1) & (u32::MAX >> 1);
-                    let delayed_sync =
-                        slot.disk.profile.durability_lag.map(|_| (slot.writes, timing.durable_at));
+                    slot.write_seq = slot.write_seq.wrapping_add(1) & (u32::MAX >> 1);
+                    let delayed_sync = slot
+                        .disk
+                        .profile
+                        .durability_lag
+                        .map(|_| (slot.write_seq, timing.durable_at));
                     let error = slot.check_write(bytes);
                     let bytes = bytes.min(u64::from(u32::MAX)) as u32;
                     let write = Some(write);
@@ -501,7 +528,8 @@ impl<M: Machine> World<M> {
                         error,
                     });
                     let incarnation = slot.incarnation;
-                    self.queue.push(timing.acked_at, Pending::WriteDone { node, incarnation });
+                    self.queue
+                        .push(timing.acked_at, ScheduledEvent::WriteDone { node, incarnation });
                     return;
                 }
                 Effect::Fence => {
@@ -518,8 +546,10 @@ impl<M: Machine> World<M> {
                             delayed_sync,
                             error,
                         });
-                        self.queue
-                            .push(due.max(self.now), Pending::WriteDone { node, incarnation });
+                        self.queue.push(
+                            due.max(self.now),
+                            ScheduledEvent::WriteDone { node, incarnation },
+                        );
                         return;
                     }
                 }
@@ -532,8 +562,8 @@ impl<M: Machine> World<M> {
                         SimEventKind::Replied { id, reply },
                     );
                 }
-                Effect::Trace(note) => {
-                    self.trace.write(out, self.now, node, cause, SimEventKind::Traced(note));
+                Effect::Trace(event) => {
+                    self.trace.write(out, self.now, node, cause, SimEventKind::Traced(event));
                 }
                 Effect::Halt => {
                     self.effects.clear();
@@ -546,26 +576,29 @@ impl<M: Machine> World<M> {
 }
 
 /// Makes acknowledged writes durable, up to and including `max_write_seq`.
-fn sync<M: Machine>(slot: &mut NodeSlot<M>, upto: u32) {
-    while slot.unsynced.front().is_some_and(|(number, _)| *number <= upto) {
+fn sync<M: Machine>(slot: &mut NodeSlot<M>, max_write_seq: u32) {
+    while slot.unsynced.front().is_some_and(|(write_seq, _)| *write_seq <= max_write_seq) {
         if let Some((_, write)) = slot.unsynced.pop_front() {
             M::apply_write(&mut slot.durable, write);
         }
     }
 }
 
-fn flight<M: Machine>(due: Time, pending: &Pending<M>) -> Option<(InFlightMessage, &M::Message)> {
+fn as_in_flight_message<M: Machine>(
+    due: Time,
+    pending: &ScheduledEvent<M>,
+) -> Option<(InFlightMessage, &M::Message)> {
     match pending {
-        Pending::Arrival { from, to, sent, sent_at, bytes, message } => {
-            let flight = InFlightMessage {
-                sent: *sent,
+        ScheduledEvent::Arrival { from, to, send_seq, sent_at, bytes, message } => {
+            let in_flight = InFlightMessage {
+                send_seq: *send_seq,
                 from: *from,
                 to: *to,
                 sent_at: *sent_at,
                 due,
                 bytes: *bytes,
             };
-            Some((flight, message))
+            Some((in_flight, message))
         }
         _ => None,
     }

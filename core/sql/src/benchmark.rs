@@ -42,6 +42,8 @@ impl OrdersBenchmark {
 
     /// Runs `QUERIES[query]` and returns whether it produced rows.
     pub fn run_query(&mut self, query: usize) -> bool {
-        self.0.run(QUERIES[query].1).is_ok_and(|replies| replies.iter().any(|reply| !reply.rows.is_empty()))
+        self.0
+            .run(QUERIES[query].1)
+            .is_ok_and(|replies| replies.iter().any(|reply| !reply.rows.is_empty()))
     }
 }

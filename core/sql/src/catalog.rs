@@ -140,9 +140,9 @@ impl Table {
         };
         match rule {
             ShardingRule::Reference => rule.keyword().into(),
-            ShardingRule::Subpartitioned(sub) => {
-                let (outer, inner) = columns.split_at(sub.width);
-                format!("{}, then {}", level(&sub.outer, outer), level(&sub.inner, inner))
+            ShardingRule::Subpartitioned(levels) => {
+                let (outer, inner) = columns.split_at(levels.outer_column_count);
+                format!("{}, then {}", level(&levels.outer, outer), level(&levels.inner, inner))
             }
             _ => level(rule, columns),
         }

@@ -17,12 +17,18 @@ pub fn read(text: &str, visit: &mut dyn FnMut(&[Value]) -> SqlResult<()>) -> Sql
     let (mut line, mut cells, mut cell) = (0_u64, Vec::new(), String::new());
     while chars.peek().is_some() {
         line += 1;
-        let at_line = move |it: SqlError| it.with_context(&format!("CSV line {line}"));
+        let add_line_number =
+            move |error: SqlError| error.with_context(&format!("CSV line {line}"));
         let (mut in_quotes, mut had_quotes) = (false, false);
         cells.clear();
         loop {
             match chars.next() {
-                None if in_quotes => return Err(at_line(SqlError::new(SqlState::BadCopyFileFormat, "unterminated CSV quoted field"))),
+                None if in_quotes => {
+                    return Err(add_line_number(SqlError::new(
+                        SqlState::BadCopyFileFormat,
+                        "unterminated CSV quoted field",
+                    )));
+                }
                 Some('"') if in_quotes && chars.next_if_eq(&'"').is_some() => cell.push('"'),
                 Some('"') => (in_quotes, had_quotes) = (!in_quotes, true),
                 Some('\r') if !in_quotes && chars.peek() == Some(&'\n') => {}
@@ -30,17 +36,17 @@ pub fn read(text: &str, visit: &mut dyn FnMut(&[Value]) -> SqlResult<()>) -> Sql
                     line += u64::from(ch == '\n');
                     cell.push(ch);
                 }
-                end => {
+                terminator => {
                     let is_null = !core::mem::take(&mut had_quotes) && cell.is_empty();
                     cells.push(if is_null { Value::Null } else { Value::text(&cell) });
                     cell.clear();
-                    if end != Some(',') {
+                    if terminator != Some(',') {
                         break;
                     }
                 }
             }
         }
-        visit(&cells).map_err(at_line)?;
+        visit(&cells).map_err(add_line_number)?;
     }
     Ok(())
 }
@@ -48,11 +54,11 @@ pub fn read(text: &str, visit: &mut dyn FnMut(&[Value]) -> SqlResult<()>) -> Sql
 /// Formats one record, including the newline.
 #[must_use]
 pub fn format_record(values: &[Value], dialect: Dialect) -> String {
-    let cell = |value: &Value| {
+    let format_field = |value: &Value| {
         let text = value.to_text(dialect);
-        let is_plain =
+        let needs_no_quotes =
             value.is_null() || !text.is_empty() && !text.contains([',', '"', '\n', '\r']);
-        if is_plain { text } else { format!("\"{}\"", text.replace('"', "\"\"")) }
+        if needs_no_quotes { text } else { format!("\"{}\"", text.replace('"', "\"\"")) }
     };
-    values.iter().map(cell).collect::<Vec<_>>().join(",") + "\n"
+    values.iter().map(format_field).collect::<Vec<_>>().join(",") + "\n"
 }

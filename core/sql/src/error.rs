@@ -98,7 +98,10 @@ impl SqlError {
     /// plan, not on the statement's meaning.
     #[must_use]
     pub fn is_interrupted(&self) -> bool {
-        matches!(self.state, SqlState::QueryCanceled | SqlState::OutOfMemory | SqlState::ConfigurationLimitExceeded)
+        matches!(
+            self.state,
+            SqlState::QueryCanceled | SqlState::OutOfMemory | SqlState::ConfigurationLimitExceeded
+        )
     }
 
     /// Formats the message with the offending line of `text`, carets and the hint.
@@ -106,20 +109,26 @@ impl SqlError {
     pub fn render(&self, text: &str) -> String {
         let mut output = format!("error: {self}");
         if let Some(span) = self.span {
-            let mut from = (span.start as usize).min(text.len());
-            while !text.is_char_boundary(from) {
-                from -= 1;
+            let mut error_start = (span.start as usize).min(text.len());
+            while !text.is_char_boundary(error_start) {
+                error_start -= 1;
             }
-            let start = text[..from].rfind('\n').map_or(0, |at| at + 1);
-            let end = text[from..].find('\n').map_or(text.len(), |at| from + at);
-            let line_number = text[..start].matches('\n').count() + 1;
-            let column = text[start..from].chars().count();
+            let line_start = text[..error_start].rfind('\n').map_or(0, |newline| newline + 1);
+            let line_end =
+                text[error_start..].find('\n').map_or(text.len(), |newline| error_start + newline);
+            let line_number = text[..line_start].matches('\n').count() + 1;
+            let column = text[line_start..error_start].chars().count();
             // Clip long lines around the error.
             let skipped = column.saturating_sub(MAX_LEADING_CHARS);
-            let line: String = text[start..end].chars().skip(skipped).take(MAX_EXCERPT_CHARS).collect();
+            let line: String =
+                text[line_start..line_end].chars().skip(skipped).take(MAX_EXCERPT_CHARS).collect();
             let line = line.replace(['\t', '\r'], " ");
-            let highlighted = text.get(from..(span.end as usize).min(end)).unwrap_or_default();
-            let width = highlighted.chars().count().clamp(1, MAX_EXCERPT_CHARS - (column - skipped).min(MAX_EXCERPT_CHARS - 1));
+            let highlighted =
+                text.get(error_start..(span.end as usize).min(line_end)).unwrap_or_default();
+            let width = highlighted
+                .chars()
+                .count()
+                .clamp(1, MAX_EXCERPT_CHARS - (column - skipped).min(MAX_EXCERPT_CHARS - 1));
             let prefix = format!("line {line_number}: ");
             let indent = " ".repeat(prefix.len() + column - skipped);
             output += &format!("\n{prefix}{line}\n{indent}{}", "^".repeat(width));

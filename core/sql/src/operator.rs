@@ -49,7 +49,7 @@ impl Comparison {
             Self::LessEqual => Self::GreaterEqual,
             Self::Greater => Self::Less,
             Self::GreaterEqual => Self::LessEqual,
-            same => same,
+            symmetric => symmetric,
         }
     }
 

@@ -28,14 +28,14 @@ impl IndexPredicate {
 
     pub fn matches_row(&self, row: &[Value]) -> SqlResult<bool> {
         let meter = ResourceMeter::new(limits::DEFAULT_WORK_LIMIT);
-        let ctx = Executor {
+        let executor = Executor {
             dialect: self.dialect,
             store: None,
             stage_outputs: &[],
             outer: None,
             meter: &meter,
         };
-        Ok(ctx.evaluate_predicate(&self.condition, row)? == Some(true))
+        Ok(executor.evaluate_predicate(&self.condition, row)? == Some(true))
     }
 
     /// Whether the index provably contains every row that satisfies `premise`.
@@ -53,8 +53,8 @@ fn implies(premise: &PhysicalExpr, conclusion: &PhysicalExpr) -> bool {
         (_, Expr::And(terms)) => terms.iter().all(|it| implies(premise, it)),
         (Expr::And(terms), _) => terms.iter().any(|it| implies(it, conclusion)),
         (_, Expr::Or(terms)) => terms.iter().any(|it| implies(premise, it)),
-        (Expr::Compare(_, operands), Expr::IsNull(it, true)) => {
-            is_identical(&operands.0, it) || is_identical(&operands.1, it)
+        (Expr::Compare(_, operands), Expr::IsNull { operand, negated: true }) => {
+            is_identical(&operands.0, operand) || is_identical(&operands.1, operand)
         }
         _ => false,
     }

@@ -62,11 +62,13 @@ mod tests {
         };
         let mut statistics = Statistics::default();
         statistics.observe(&(0..50_000).map(row).collect::<Vec<_>>());
-        let [few, all, texts] = [0, 1, 2].map(|i| statistics.distinct_count(i).unwrap());
-        assert_eq!(few, 25);
+        let [low_cardinality, unique_integers, distinct_strings] =
+            [0, 1, 2].map(|i| statistics.distinct_count(i).unwrap());
+        assert_eq!(low_cardinality, 25);
         assert!(
-            (35_000..70_000).contains(&all) && (4_900..9_800).contains(&texts),
-            "{all} {texts}"
+            (35_000..70_000).contains(&unique_integers)
+                && (4_900..9_800).contains(&distinct_strings),
+            "{unique_integers} {distinct_strings}"
         );
     }
 }

@@ -57,14 +57,14 @@ mod tests {
         seed: u64,
         key: impl Fn(u64) -> E::Key,
         entry: impl Fn(u64, u32) -> E::Entry,
-        stamp: impl Fn(&E::Entry) -> u32,
+        write_id_of: impl Fn(&E::Entry) -> u32,
     ) where
         E::Key: Clone + 'static,
         E::Entry: core::fmt::Debug,
     {
         let mut rng = Rng::derive(seed, 5);
         let keys = 1 + rng.below(400);
-        let mut engine = E::default();
+        let mut store = E::default();
         let mut model: BTreeMap<E::Key, u32> = BTreeMap::new();
         let mut snapshots: Vec<(E, BTreeMap<E::Key, u32>)> = Vec::new();
         for step in 0..2_000_u32 {
@@ -73,31 +73,31 @@ mod tests {
             let grows = step / 400 % 2 == 0;
             match rng.below(10) {
                 0..4 => {
-                    let old = engine.put(entry(number, step)).map(|old| stamp(&old));
+                    let old = store.put(entry(number, step)).map(|old| write_id_of(&old));
                     assert_eq!(old, model.insert(key(number), step));
                 }
                 4..7 if grows => {
-                    engine.put(entry(number, step));
+                    store.put(entry(number, step));
                     model.insert(key(number), step);
                 }
                 4..8 => {
-                    let old = engine.delete(&key(number)).map(|old| stamp(&old));
+                    let old = store.delete(&key(number)).map(|old| write_id_of(&old));
                     assert_eq!(old, model.remove(&key(number)));
                 }
                 8 => {
-                    let found = engine.get(&key(number)).map(&stamp);
+                    let found = store.get(&key(number)).map(&write_id_of);
                     assert_eq!(found.as_ref(), model.get(&key(number)));
                 }
-                _ if step % 7 == 0 => snapshots.push((engine.snapshot(), model.clone())),
+                _ if step % 7 == 0 => snapshots.push((store.snapshot(), model.clone())),
                 _ => {}
             }
-            assert_eq!(engine.len(), model.len() as u64);
+            assert_eq!(store.len(), model.len() as u64);
         }
-        snapshots.push((engine, model));
-        for (engine, model) in &snapshots {
+        snapshots.push((store, model));
+        for (store, model) in &snapshots {
             for _ in 0..8 {
-                let (one, other) = (key(rng.below(keys)), key(rng.below(keys)));
-                let (low, high) = (one.clone().min(other.clone()), one.max(other));
+                let (first, second) = (key(rng.below(keys)), key(rng.below(keys)));
+                let (low, high) = (first.clone().min(second.clone()), first.max(second));
                 let (low, high) = (alloc::boxed::Box::new(low), alloc::boxed::Box::new(high));
                 let (low, high): (&'static E::Key, &'static E::Key) =
                     (alloc::boxed::Box::leak(low), alloc::boxed::Box::leak(high));
@@ -107,20 +107,20 @@ mod tests {
                     low == high && matches!(bounds, (Bound::Excluded(_), Bound::Excluded(_)));
                 let expected: Vec<u32> = match is_empty {
                     true => Vec::new(),
-                    false => model.range(bounds).map(|(_, stamp)| *stamp).collect(),
+                    false => model.range(bounds).map(|(_, write_id)| *write_id).collect(),
                 };
-                let forward: Vec<u32> = engine.scan(bounds).map(&stamp).collect();
-                let mut back: Vec<u32> = engine.scan(bounds).rev().map(&stamp).collect();
-                back.reverse();
-                assert_eq!((&forward, &back), (&expected, &expected));
+                let forward: Vec<u32> = store.scan(bounds).map(&write_id_of).collect();
+                let mut backward: Vec<u32> = store.scan(bounds).rev().map(&write_id_of).collect();
+                backward.reverse();
+                assert_eq!((&forward, &backward), (&expected, &expected));
                 // Consume from both ends at random.
-                let (mut scan, mut left, mut right) = (engine.scan(bounds), Vec::new(), Vec::new());
+                let (mut scan, mut left, mut right) = (store.scan(bounds), Vec::new(), Vec::new());
                 loop {
-                    let one = match rng.below(2) {
-                        0 => scan.next().map(|it| left.push(stamp(it))),
-                        _ => scan.next_back().map(|it| right.push(stamp(it))),
+                    let consumed = match rng.below(2) {
+                        0 => scan.next().map(|it| left.push(write_id_of(it))),
+                        _ => scan.next_back().map(|it| right.push(write_id_of(it))),
                     };
-                    if one.is_none() {
+                    if consumed.is_none() {
                         break;
                     }
                 }
@@ -136,16 +136,16 @@ mod tests {
             check_against_model::<CowTree<u64, u32>>(
                 seed,
                 |key| key,
-                |key, stamp| (key, stamp),
+                |key, write_id| (key, write_id),
                 |it| it.1,
             );
             let name = |number: u64| Key::new(&format!("k{number}"));
             check_against_model::<CowMap<Item>>(
                 seed,
                 name,
-                |number, stamp| Item {
+                |number, write_id| Item {
                     key: name(number),
-                    version: Version(u64::from(stamp)),
+                    version: Version(u64::from(write_id)),
                     value: Value::Tombstone,
                 },
                 |item| item.version.0 as u32,

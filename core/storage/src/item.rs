@@ -8,7 +8,7 @@ use core::cmp::Ordering;
 use core::fmt;
 use core::hash::{Hash, Hasher};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
-use shardlab_base::hash::position;
+use shardlab_base::hash::ring_position;
 use shardlab_base::hash::tagged;
 
 /// A key with its hash-ring position. The position is inline because comparisons rarely need the
@@ -22,7 +22,7 @@ pub struct Key {
 impl Key {
     #[must_use]
     pub fn new(text: &str) -> Self {
-        Self { position: position(text), text: Rc::new(text.into()) }
+        Self { position: ring_position(text), text: Rc::new(text.into()) }
     }
 
     #[must_use]
@@ -51,11 +51,11 @@ impl PartialOrd for Key {
 impl Ord for Key {
     fn cmp(&self, other: &Self) -> Ordering {
         // Equal keys usually share their text, which saves a cache miss.
-        let texts = || match Rc::ptr_eq(&self.text, &other.text) {
+        let compare_texts = || match Rc::ptr_eq(&self.text, &other.text) {
             true => Ordering::Equal,
             false => self.text.cmp(&other.text),
         };
-        self.position.cmp(&other.position).then_with(texts)
+        self.position.cmp(&other.position).then_with(compare_texts)
     }
 }
 impl Hash for Key {
@@ -113,7 +113,7 @@ pub enum Value {
 }
 
 tagged!(Value {
-    0 Text(a),
+    0 Text(payload),
     1 Filler { stamp, bytes },
     2 Tombstone,
 });
@@ -147,7 +147,7 @@ pub struct Item {
 }
 
 /// Per-item metadata in bytes.
-const OVERHEAD: u64 = 16;
+const OVERHEAD_BYTES: u64 = 16;
 
 impl Item {
     #[must_use]
@@ -158,7 +158,7 @@ impl Item {
     /// Size on disk or on the wire.
     #[must_use]
     pub fn bytes(&self) -> u64 {
-        self.key.text().len() as u64 + self.value.bytes() + OVERHEAD
+        self.key.text().len() as u64 + self.value.bytes() + OVERHEAD_BYTES
     }
 }
 

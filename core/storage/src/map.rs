@@ -25,14 +25,14 @@ impl<T: Keyed> Keyed for Rc<T> {
 pub struct CowMap<T> {
     /// One allocation per bucket, since cache misses dominate lookups.
     buckets: Rc<[Rc<[T]>]>,
-    bits: u32,
+    bucket_bits: u32,
     len: u64,
     /// Built lazily by `by_text`.
     text_index: Option<Rc<TextIndex>>,
 }
 
 /// Range of the number of top position bits that select a bucket.
-const BITS: core::ops::RangeInclusive<u32> = 1..=15;
+const BUCKET_BITS_RANGE: core::ops::RangeInclusive<u32> = 1..=15;
 const LOAD_FACTOR: u64 = 4;
 
 impl<T: Keyed + Serialize> Serialize for CowMap<T> {
@@ -54,23 +54,29 @@ impl<'de, T: Keyed + Deserialize<'de>> Deserialize<'de> for CowMap<T> {
 
 impl<T> Default for CowMap<T> {
     fn default() -> Self {
-        Self { buckets: Rc::default(), bits: *BITS.start(), len: 0, text_index: None }
+        Self {
+            buckets: Rc::default(),
+            bucket_bits: *BUCKET_BITS_RANGE.start(),
+            len: 0,
+            text_index: None,
+        }
     }
 }
 
 impl<T: Keyed> CowMap<T> {
     fn bucket(&self, position: u64) -> usize {
-        bucket_index(position, self.bits)
+        bucket_index(position, self.bucket_bits)
     }
 
     fn grow(&mut self) {
         let old = core::mem::take(&mut self.buckets);
-        self.bits += 1;
+        self.bucket_bits += 1;
         let mut entries = old.iter().flat_map(|bucket| bucket.iter()).peekable();
         let mut buckets = Vec::new();
-        for index in 0..1 << self.bits {
-            let here = |entry: &&T| self.bucket(entry.key().position()) == index;
-            let bucket: Vec<T> = core::iter::from_fn(|| entries.next_if(here).cloned()).collect();
+        for index in 0..1 << self.bucket_bits {
+            let in_bucket = |entry: &&T| self.bucket(entry.key().position()) == index;
+            let bucket: Vec<T> =
+                core::iter::from_fn(|| entries.next_if(in_bucket).cloned()).collect();
             buckets.push(bucket.into());
         }
         self.buckets = buckets.into();
@@ -78,11 +84,11 @@ impl<T: Keyed> CowMap<T> {
 
     fn find(bucket: &[T], key: &Key) -> Result<usize, usize> {
         // Linear search beats binary search on short, cache-cold buckets.
-        for (at, entry) in bucket.iter().enumerate() {
+        for (offset, entry) in bucket.iter().enumerate() {
             match entry.key().cmp(key) {
                 Ordering::Less => {}
-                Ordering::Equal => return Ok(at),
-                Ordering::Greater => return Err(at),
+                Ordering::Equal => return Ok(offset),
+                Ordering::Greater => return Err(offset),
             }
         }
         Err(bucket.len())
@@ -91,35 +97,37 @@ impl<T: Keyed> CowMap<T> {
     #[must_use]
     pub fn get(&self, key: &Key) -> Option<&T> {
         let bucket = self.buckets.get(self.bucket(key.position()))?;
-        Self::find(bucket, key).ok().map(|at| &bucket[at])
+        Self::find(bucket, key).ok().map(|offset| &bucket[offset])
     }
 
     pub fn get_mut(&mut self, key: &Key) -> Option<&mut T> {
         let index = self.bucket(key.position());
         let bucket = Rc::make_mut(&mut self.buckets).get_mut(index)?;
-        let at = Self::find(bucket, key).ok()?;
-        Rc::make_mut(bucket).get_mut(at)
+        let offset = Self::find(bucket, key).ok()?;
+        Rc::make_mut(bucket).get_mut(offset)
     }
 
     pub fn get_or_insert_with(&mut self, key: &Key, make: impl FnOnce() -> T) -> &mut T {
         self.reserve_one();
         let index = self.bucket(key.position());
         let bucket = &mut Rc::make_mut(&mut self.buckets)[index];
-        let at = Self::find(bucket, key).unwrap_or_else(|at| {
+        let offset = Self::find(bucket, key).unwrap_or_else(|offset| {
             if let Some(text_index) = &mut self.text_index {
                 Rc::make_mut(text_index).add(key);
             }
-            *bucket = with_inserted(bucket, at, make());
+            *bucket = with_inserted(bucket, offset, make());
             self.len += 1;
-            at
+            offset
         });
-        &mut Rc::make_mut(bucket)[at]
+        &mut Rc::make_mut(bucket)[offset]
     }
 
     fn reserve_one(&mut self) {
         if self.buckets.is_empty() {
-            self.buckets = alloc::vec![Rc::default(); 1 << self.bits].into();
-        } else if self.len > LOAD_FACTOR << self.bits && self.bits < *BITS.end() {
+            self.buckets = alloc::vec![Rc::default(); 1 << self.bucket_bits].into();
+        } else if self.len > LOAD_FACTOR << self.bucket_bits
+            && self.bucket_bits < *BUCKET_BITS_RANGE.end()
+        {
             self.grow();
         }
     }
@@ -130,12 +138,12 @@ impl<T: Keyed> CowMap<T> {
         let index = self.bucket(entry.key().position());
         let bucket = &mut Rc::make_mut(&mut self.buckets)[index];
         match Self::find(bucket, entry.key()) {
-            Ok(at) => Some(core::mem::replace(&mut Rc::make_mut(bucket)[at], entry)),
-            Err(at) => {
+            Ok(offset) => Some(core::mem::replace(&mut Rc::make_mut(bucket)[offset], entry)),
+            Err(offset) => {
                 if let Some(text_index) = &mut self.text_index {
                     Rc::make_mut(text_index).add(entry.key());
                 }
-                *bucket = with_inserted(bucket, at, entry);
+                *bucket = with_inserted(bucket, offset, entry);
                 self.len += 1;
                 None
             }
@@ -152,23 +160,26 @@ impl<T: Keyed> CowMap<T> {
         let mut entries: Vec<T> = entries.collect();
         self.text_index = None;
         self.reserve_one();
-        while self.len + entries.len() as u64 > LOAD_FACTOR << self.bits && self.bits < *BITS.end()
+        while self.len + entries.len() as u64 > LOAD_FACTOR << self.bucket_bits
+            && self.bucket_bits < *BUCKET_BITS_RANGE.end()
         {
             self.grow();
         }
         entries.sort_by(|a, b| a.key().cmp(b.key()));
-        let bits = self.bits;
+        let bits = self.bucket_bits;
         let bucket_of = |entry: &T| bucket_index(entry.key().position(), bits);
         let mut merged: Vec<T> = Vec::new();
-        for part in entries.chunk_by(|a, b| bucket_of(a) == bucket_of(b)) {
-            let bucket = &mut Rc::make_mut(&mut self.buckets)[bucket_of(&part[0])];
+        for group in entries.chunk_by(|a, b| bucket_of(a) == bucket_of(b)) {
+            let bucket = &mut Rc::make_mut(&mut self.buckets)[bucket_of(&group[0])];
             merged.clear();
             merged.extend_from_slice(bucket);
-            for entry in part {
+            for entry in group {
                 match Self::find(&merged, entry.key()) {
-                    Ok(at) if should_replace(&merged[at], entry) => merged[at] = entry.clone(),
+                    Ok(offset) if should_replace(&merged[offset], entry) => {
+                        merged[offset] = entry.clone()
+                    }
                     Ok(_) => {}
-                    Err(at) => merged.insert(at, entry.clone()),
+                    Err(offset) => merged.insert(offset, entry.clone()),
                 }
             }
             self.len += (merged.len() - bucket.len()) as u64;
@@ -179,9 +190,9 @@ impl<T: Keyed> CowMap<T> {
     pub fn remove(&mut self, key: &Key) -> Option<T> {
         let index = self.bucket(key.position());
         let bucket = Rc::make_mut(&mut self.buckets).get_mut(index)?;
-        let at = Self::find(bucket, key).ok()?;
-        let entry = bucket[at].clone();
-        *bucket = bucket[..at].iter().chain(&bucket[at + 1..]).cloned().collect();
+        let offset = Self::find(bucket, key).ok()?;
+        let entry = bucket[offset].clone();
+        *bucket = bucket[..offset].iter().chain(&bucket[offset + 1..]).cloned().collect();
         self.len -= 1;
         Some(entry)
     }
@@ -203,8 +214,8 @@ impl<T: Keyed> CowMap<T> {
 
     /// Iterates in lexicographic order, starting at `from`.
     pub fn by_text(&mut self, from: &str) -> impl Iterator<Item = &T> + use<'_, T> {
-        let Self { buckets, bits, text_index, .. } = self;
-        let (buckets, bits) = (&*buckets, *bits);
+        let Self { buckets, bucket_bits, text_index, .. } = self;
+        let (buckets, bits) = (&*buckets, *bucket_bits);
         let keys = buckets.iter().flat_map(|bucket| bucket.iter()).map(|it| it.key().clone());
         let text_index = text_index.get_or_insert_with(|| Rc::new(TextIndex::new(keys.collect())));
         text_index.iter_from(from).filter_map(move |key| {
@@ -229,8 +240,8 @@ fn bucket_index(position: u64, bits: u32) -> usize {
     (position >> (u64::BITS - bits)) as usize
 }
 
-fn with_inserted<T: Clone>(bucket: &[T], at: usize, entry: T) -> Rc<[T]> {
-    let (before, after) = bucket.split_at(at);
+fn with_inserted<T: Clone>(bucket: &[T], offset: usize, entry: T) -> Rc<[T]> {
+    let (before, after) = bucket.split_at(offset);
     before.iter().cloned().chain([entry]).chain(after.iter().cloned()).collect()
 }
 
@@ -239,11 +250,11 @@ impl<T: Keyed> CowMap<T> {
     fn locate(&self, key: &Key, inclusive: bool) -> (usize, usize) {
         let index = self.bucket(key.position());
         let bucket = self.buckets.get(index).map_or(&[][..], |bucket| &**bucket);
-        let at = match Self::find(bucket, key) {
-            Ok(at) => at + usize::from(inclusive),
-            Err(at) => at,
+        let offset = match Self::find(bucket, key) {
+            Ok(offset) => offset + usize::from(inclusive),
+            Err(offset) => offset,
         };
-        (index, at)
+        (index, offset)
     }
 }
 
@@ -299,7 +310,7 @@ mod tests {
     }
 
     #[test]
-    fn a_copy_does_not_see_later_changes() {
+    fn bulk_load_matches_puts_and_clones_are_isolated() {
         let mut map = CowMap::default();
         for number in 0..2_000 {
             assert!(map.put(item(number)).is_none());
@@ -309,12 +320,12 @@ mod tests {
         bulk.load((500..2_000).map(item), |old, new| old.value != new.value);
         assert!(bulk.iter().eq(map.iter()) && bulk.len() == 2_000);
         let copy = map.clone();
-        let gone = item(7);
-        assert!(map.remove(&gone.key).is_some());
+        let removed = item(7);
+        assert!(map.remove(&removed.key).is_some());
         assert!(map.put(item(8)).is_some());
         assert_eq!((map.len(), copy.len()), (1_999, 2_000));
-        assert!(copy.get(&gone.key).is_some());
-        assert!(map.get(&gone.key).is_none());
+        assert!(copy.get(&removed.key).is_some());
+        assert!(map.get(&removed.key).is_none());
         let mut last = 0;
         for entry in copy.iter() {
             assert!(entry.key.position() >= last);

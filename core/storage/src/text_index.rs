@@ -5,7 +5,7 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// Pages split at twice this length.
-const PAGE: usize = 128;
+const PAGE_LEN: usize = 128;
 
 /// Sorted, non-empty, copy-on-write pages. May contain keys already removed from the map.
 #[derive(Clone, Debug)]
@@ -13,8 +13,8 @@ pub(super) struct TextIndex(Vec<Rc<Vec<Key>>>);
 
 impl TextIndex {
     pub(super) fn new(mut keys: Vec<Key>) -> Self {
-        keys.sort_by(|one, other| one.text().cmp(other.text()));
-        Self(keys.chunks(PAGE).map(|page| Rc::new(page.to_vec())).collect())
+        keys.sort_by(|a, b| a.text().cmp(b.text()));
+        Self(keys.chunks(PAGE_LEN).map(|page| Rc::new(page.to_vec())).collect())
     }
 
     /// Page index and offset of the lower bound of `text`.
@@ -24,24 +24,24 @@ impl TextIndex {
     }
 
     pub(super) fn add(&mut self, key: &Key) {
-        let (page, at) = self.find(key.text());
+        let (page, offset) = self.find(key.text());
         if self.0.is_empty() {
             self.0.push(Rc::default());
         }
-        if self.0[page].get(at) == Some(key) {
+        if self.0[page].get(offset) == Some(key) {
             return;
         }
         let keys = Rc::make_mut(&mut self.0[page]);
-        keys.insert(at, key.clone());
-        if keys.len() == 2 * PAGE {
-            let upper = keys.split_off(PAGE);
+        keys.insert(offset, key.clone());
+        if keys.len() == 2 * PAGE_LEN {
+            let upper = keys.split_off(PAGE_LEN);
             self.0.insert(page + 1, Rc::new(upper));
         }
     }
 
     pub(super) fn iter_from(&self, text: &str) -> impl Iterator<Item = &Key> + use<'_> {
-        let (page, at) = self.find(text);
-        self.0[page..].iter().flat_map(|keys| keys.iter()).skip(at)
+        let (page, offset) = self.find(text);
+        self.0[page..].iter().flat_map(|keys| keys.iter()).skip(offset)
     }
 }
 
@@ -58,8 +58,8 @@ mod tests {
         let (mut map, mut model) = (CowMap::<Item>::default(), BTreeSet::new());
         for step in 0..6_000 {
             let text = format!("k{}", rng.below(1_500));
-            let walked = map.by_text(&text).take(40).map(|item| item.key.text());
-            assert!(walked.eq(model.range(text.clone()..).take(40)), "step {step}");
+            let scanned = map.by_text(&text).take(40).map(|item| item.key.text());
+            assert!(scanned.eq(model.range(text.clone()..).take(40)), "step {step}");
             let item = Item::preloaded(&text, Value::Tombstone);
             model.insert(text.clone());
             match rng.below(4) {

@@ -50,7 +50,7 @@ impl<K: Ord + Clone, V: Clone> Node<K, V> {
         }
     }
 
-    fn width(&self) -> usize {
+    fn fanout(&self) -> usize {
         match self {
             Self::Leaf(entries) => entries.len(),
             Self::Inner(children) => children.len(),
@@ -72,8 +72,8 @@ impl<K: Ord + Clone, V: Clone> Node<K, V> {
 
     /// Splits off the upper half if the node is overfull.
     fn split(&mut self) -> Option<Self> {
-        let half = self.width() / 2;
-        if self.width() <= MAX_FANOUT {
+        let half = self.fanout() / 2;
+        if self.fanout() <= MAX_FANOUT {
             return None;
         }
         Some(match self {
@@ -87,23 +87,23 @@ impl<K: Ord + Clone, V: Clone> Node<K, V> {
         let old = match self {
             Self::Leaf(entries) => {
                 match entries.binary_search_by(|(existing, _)| existing.cmp(&key)) {
-                    Ok(at) => Some(core::mem::replace(&mut entries[at].1, value)),
-                    Err(at) => {
-                        entries.insert(at, (key, value));
+                    Ok(index) => Some(core::mem::replace(&mut entries[index].1, value)),
+                    Err(index) => {
+                        entries.insert(index, (key, value));
                         None
                     }
                 }
             }
             Self::Inner(children) => {
-                let at = child_of(children, &key);
-                let child = &mut children[at];
+                let index = child_of(children, &key);
+                let child = &mut children[index];
                 if key < child.min_key {
                     child.min_key = key.clone();
                 }
                 let (old, sibling) = Rc::make_mut(&mut child.node).put(key, value);
                 child.count = child.node.count();
                 if let Some(sibling) = sibling {
-                    children.insert(at + 1, sibling);
+                    children.insert(index + 1, sibling);
                 }
                 old
             }
@@ -114,20 +114,20 @@ impl<K: Ord + Clone, V: Clone> Node<K, V> {
     fn delete(&mut self, key: &K) -> Option<V> {
         match self {
             Self::Leaf(entries) => {
-                let at = entries.binary_search_by(|(existing, _)| existing.cmp(key)).ok()?;
-                Some(entries.remove(at).1)
+                let index = entries.binary_search_by(|(existing, _)| existing.cmp(key)).ok()?;
+                Some(entries.remove(index).1)
             }
             Self::Inner(children) => {
-                let at = child_of(children, key);
-                let child = &mut children[at];
+                let index = child_of(children, key);
+                let child = &mut children[index];
                 let node = Rc::make_mut(&mut child.node);
                 let old = node.delete(key)?;
                 child.count = node.count();
                 if let Some(min_key) = node.min_key() {
                     child.min_key = min_key.clone();
                 }
-                if node.width() < MIN_FANOUT {
-                    Self::rebalance(children, at.saturating_sub(usize::from(at > 0)));
+                if node.fanout() < MIN_FANOUT {
+                    Self::rebalance(children, index.saturating_sub(usize::from(index > 0)));
                 }
                 Some(old)
             }
@@ -135,20 +135,20 @@ impl<K: Ord + Clone, V: Clone> Node<K, V> {
     }
 
     /// Merges children `index` and `index + 1`, splitting again if overfull.
-    fn rebalance(children: &mut Vec<Child<K, V>>, at: usize) {
-        if at + 1 >= children.len() {
+    fn rebalance(children: &mut Vec<Child<K, V>>, index: usize) {
+        if index + 1 >= children.len() {
             return;
         }
-        let right = Rc::unwrap_or_clone(children.remove(at + 1).node);
-        let mut left = Rc::unwrap_or_clone(children.remove(at).node);
+        let right = Rc::unwrap_or_clone(children.remove(index + 1).node);
+        let mut left = Rc::unwrap_or_clone(children.remove(index).node);
         match (&mut left, right) {
-            (Self::Leaf(these), Self::Leaf(sibling)) => these.extend(sibling),
-            (Self::Inner(these), Self::Inner(sibling)) => these.extend(sibling),
+            (Self::Leaf(entries), Self::Leaf(sibling)) => entries.extend(sibling),
+            (Self::Inner(grandchildren), Self::Inner(sibling)) => grandchildren.extend(sibling),
             // Unreachable: siblings have equal height.
             (Self::Leaf(_), Self::Inner(_)) | (Self::Inner(_), Self::Leaf(_)) => {}
         }
         let upper = left.split().and_then(Self::into_child);
-        children.splice(at..at, left.into_child().into_iter().chain(upper));
+        children.splice(index..index, left.into_child().into_iter().chain(upper));
     }
 
     /// Number of entries less than `key` (or equal, if `inclusive`).
@@ -157,13 +157,14 @@ impl<K: Ord + Clone, V: Clone> Node<K, V> {
         loop {
             match node {
                 Self::Leaf(entries) => {
-                    let before = |entry: &(K, V)| entry.0 < *key || (inclusive && entry.0 == *key);
-                    return rank + entries.partition_point(before) as u64;
+                    let precedes_key =
+                        |entry: &(K, V)| entry.0 < *key || (inclusive && entry.0 == *key);
+                    return rank + entries.partition_point(precedes_key) as u64;
                 }
                 Self::Inner(children) => {
-                    let at = child_of(children, key);
-                    rank += children[..at].iter().map(|child| child.count).sum::<u64>();
-                    node = &children[at].node;
+                    let index = child_of(children, key);
+                    rank += children[..index].iter().map(|child| child.count).sum::<u64>();
+                    node = &children[index].node;
                 }
             }
         }
@@ -214,8 +215,8 @@ impl<K: Ord + Clone, V: Clone> OrderedStore for CowTree<K, V> {
         loop {
             match node {
                 Node::Leaf(entries) => {
-                    let at = entries.binary_search_by(|(existing, _)| existing.cmp(key)).ok()?;
-                    return entries.get(at);
+                    let index = entries.binary_search_by(|(existing, _)| existing.cmp(key)).ok()?;
+                    return entries.get(index);
                 }
                 Node::Inner(children) => node = &children[child_of(children, key)].node,
             }
@@ -264,40 +265,40 @@ impl<K: Ord + Clone, V: Clone> OrderedStore for CowTree<K, V> {
 /// A cached leaf and the rank of its first entry.
 struct LeafCursor<'a, K, V> {
     leaf: &'a [(K, V)],
-    before: u64,
+    first_rank: u64,
 }
 
 impl<K, V> Default for LeafCursor<'_, K, V> {
     fn default() -> Self {
-        Self { leaf: &[], before: 0 }
+        Self { leaf: &[], first_rank: 0 }
     }
 }
 
 impl<'a, K: Ord + Clone, V: Clone> LeafCursor<'a, K, V> {
-    fn at(&mut self, root: &'a Node<K, V>, rank: u64) -> Option<&'a (K, V)> {
-        if rank < self.before || rank >= self.before + self.leaf.len() as u64 {
-            (self.leaf, self.before) = leaf_at(root, rank);
+    fn entry_at(&mut self, root: &'a Node<K, V>, rank: u64) -> Option<&'a (K, V)> {
+        if rank < self.first_rank || rank >= self.first_rank + self.leaf.len() as u64 {
+            (self.leaf, self.first_rank) = leaf_at(root, rank);
         }
-        self.leaf.get(usize::try_from(rank.checked_sub(self.before)?).ok()?)
+        self.leaf.get(usize::try_from(rank.checked_sub(self.first_rank)?).ok()?)
     }
 }
 
 /// The leaf that contains entry number `rank`, and the rank of that leaf's first entry.
 fn leaf_at<K, V>(root: &Node<K, V>, rank: u64) -> (&[(K, V)], u64) {
-    let (mut node, mut before) = (root, 0);
+    let (mut node, mut first_rank) = (root, 0);
     loop {
         match node {
-            Node::Leaf(entries) => return (entries, before),
+            Node::Leaf(entries) => return (entries, first_rank),
             Node::Inner(children) => {
                 let mut next = None;
                 for child in children {
                     next = Some(child);
-                    if rank < before + child.count {
+                    if rank < first_rank + child.count {
                         break;
                     }
-                    before += child.count;
+                    first_rank += child.count;
                 }
-                let Some(child) = next else { return (&[], before) };
+                let Some(child) = next else { return (&[], first_rank) };
                 node = &child.node;
             }
         }
@@ -320,14 +321,14 @@ impl<'a, K: Ord + Clone, V: Clone> Iterator for Scan<'a, K, V> {
         if self.from >= self.to {
             return None;
         }
-        let entry = self.front.at(self.root, self.from);
+        let entry = self.front.entry_at(self.root, self.from);
         self.from += 1;
         entry
     }
 
     fn size_hint(&self) -> (usize, Option<usize>) {
-        let left = (self.to - self.from) as usize;
-        (left, Some(left))
+        let remaining = (self.to - self.from) as usize;
+        (remaining, Some(remaining))
     }
 }
 
@@ -337,7 +338,7 @@ impl<K: Ord + Clone, V: Clone> DoubleEndedIterator for Scan<'_, K, V> {
             return None;
         }
         self.to -= 1;
-        self.back.at(self.root, self.to)
+        self.back.entry_at(self.root, self.to)
     }
 }
 
@@ -347,15 +348,15 @@ mod tests {
     use shardlab_base::Rng;
 
     /// Asserts the tree invariants and returns the depth of the leaves.
-    fn depth(node: &Node<u64, u64>, root: bool) -> u32 {
+    fn depth(node: &Node<u64, u64>, is_root: bool) -> u32 {
         assert!(
-            node.width() <= MAX_FANOUT && (root || node.width() >= MIN_FANOUT),
+            node.fanout() <= MAX_FANOUT && (is_root || node.fanout() >= MIN_FANOUT),
             "{}",
-            node.width()
+            node.fanout()
         );
         match node {
             Node::Leaf(entries) => {
-                assert!(entries.is_sorted_by(|one, other| one.0 < other.0));
+                assert!(entries.is_sorted_by(|a, b| a.0 < b.0));
                 0
             }
             Node::Inner(children) => {
@@ -366,17 +367,17 @@ mod tests {
                     depth(&child.node, false)
                 });
                 let depths: Vec<u32> = depths.collect();
-                assert!(depths.iter().all(|deep| *deep == depths[0]));
+                assert!(depths.iter().all(|depth| *depth == depths[0]));
                 depths[0] + 1
             }
         }
     }
 
     #[test]
-    fn the_tree_stays_in_shape_while_it_grows_and_shrinks() {
+    fn invariants_hold_under_random_inserts_and_deletes() {
         let mut rng = Rng::derive(3, 1);
         let mut tree = CowTree::default();
-        let mut deepest = 0;
+        let mut max_depth = 0;
         for step in 0..20_000_u64 {
             let key = rng.below(4_000);
             if rng.below(10) < if step < 10_000 { 8 } else { 2 } {
@@ -385,10 +386,10 @@ mod tests {
                 tree.delete(&key);
             }
             if step % 50 == 0 {
-                deepest = deepest.max(depth(&tree.root, true));
+                max_depth = max_depth.max(depth(&tree.root, true));
             }
         }
-        assert!(deepest >= 2, "expected a leaf depth of at least 2, found {deepest}");
+        assert!(max_depth >= 2, "expected a leaf depth of at least 2, found {max_depth}");
         for key in 0..4_000 {
             tree.delete(&key);
         }
@@ -396,7 +397,7 @@ mod tests {
     }
 
     #[test]
-    fn a_rank_finds_the_entry_and_a_count_the_distance() {
+    fn nth_selects_by_rank_and_count_respects_bounds() {
         let mut tree = CowTree::default();
         for key in 0..3_000_u64 {
             tree.put((key * 2, ()));
@@ -418,11 +419,11 @@ mod tests {
         }
         let copy = tree.clone();
         tree.put((15_000, 1));
-        let shared = |one: &Node<u64, u64>, other: &Node<u64, u64>| match (one, other) {
-            (Node::Inner(these), Node::Inner(those)) => these
+        let shared = |a: &Node<u64, u64>, b: &Node<u64, u64>| match (a, b) {
+            (Node::Inner(left_children), Node::Inner(right_children)) => left_children
                 .iter()
-                .zip(those)
-                .filter(|(one, other)| Rc::ptr_eq(&one.node, &other.node))
+                .zip(right_children)
+                .filter(|(a, b)| Rc::ptr_eq(&a.node, &b.node))
                 .count(),
             _ => 0,
         };

@@ -42,12 +42,13 @@ fn bug_and_invariant_keywords_are_unique_across_labs() {
 
 #[test]
 fn only_invariant_keywords_resolve_to_invariants() {
-    let mut others = LABS.keywords(|lab| lab.events).chain(LABS.keywords(|lab| lab.metrics));
-    assert!(others.all(|(word, _)| LABS.invariant(word).is_none()));
+    let mut non_invariants =
+        LABS.keywords(|lab| lab.events).chain(LABS.keywords(|lab| lab.metrics));
+    assert!(non_invariants.all(|(word, _)| LABS.invariant(word).is_none()));
     let words = keywords::invariants(LABS).map(|(word, _)| word);
-    let at_end = words.filter(|word| LABS.invariant(word).expect(word).is_checked_at_end());
+    let checked_at_end = words.filter(|word| LABS.invariant(word).expect(word).is_checked_at_end());
     assert_eq!(
-        at_end.collect::<Vec<_>>(),
+        checked_at_end.collect::<Vec<_>>(),
         [
             "replicated",
             "linearizable",

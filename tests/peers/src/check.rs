@@ -11,7 +11,7 @@ use rustix::time::{ClockId, clock_gettime};
 use shardlab::check::reader::Format;
 use shardlab::check::{Budget, History, LinearizabilityChecker, ModelKind, Verdict};
 
-use crate::generated::{CLIENTS, OPERATIONS, WORKLOADS, Workload, generated};
+use crate::generated::{CLIENTS, OPERATIONS, WORKLOADS, Workload, generate_pair};
 use crate::measure::report_target;
 use crate::porcupine::{self, Porcupine};
 
@@ -23,42 +23,42 @@ const TIMEOUT_FACTOR: f64 = 4.0;
 const MIN_TIMEOUT_SECONDS: f64 = 0.5;
 /// Recorded Porcupine times in seconds: c10-ok, half of the etcd logs, and a lower bound for 50
 /// clients appending to ten keys.
-const C10_OK: f64 = 0.80e-3;
-const ETCD_LOGS: f64 = 0.475;
-const TEN_KEYS: f64 = 0.24;
+const C10_OK_SECONDS: f64 = 0.80e-3;
+const ETCD_LOGS_SECONDS: f64 = 0.475;
+const TEN_KEYS_SECONDS: f64 = 0.24;
 const MAX_SECONDS_WITHOUT_BASELINE: f64 = 1.0;
 
 /// Histories reported together.
 struct Case {
     name: String,
-    object: ModelKind,
+    model: ModelKind,
     /// Each history with its expected verdict, if known.
     histories: Vec<(Rc<History>, Option<Verdict>)>,
     /// Recorded Porcupine time in seconds.
-    published: Option<(f64, BaselineScope)>,
+    baseline: Option<(f64, BaselineScope)>,
 }
 
 #[derive(Clone, Copy)]
 enum BaselineScope {
-    All,
-    One,
+    AllHistories,
+    SlowestHistory,
 }
 
 #[derive(Default)]
 struct Cost {
-    ours: f64,
-    slowest: f64,
-    theirs: f64,
-    stopped: u32,
-    wrong: u32,
+    total_seconds: f64,
+    slowest_seconds: f64,
+    peer_seconds: f64,
+    peer_timeouts: u32,
+    wrong_verdicts: u32,
 }
 
 pub(crate) fn check() -> bool {
     println!("check: linearizability checking, single-thread CPU time, excluding loading");
     let mut peer = match Porcupine::open() {
         Ok(peer) => Some(peer),
-        Err(why) => {
-            println!("  skipped: Porcupine is unavailable: {why}");
+        Err(error) => {
+            println!("  skipped: Porcupine is unavailable: {error}");
             if let Some(source) = porcupine::source() {
                 println!("  configured source: {}", source.display());
             }
@@ -73,7 +73,7 @@ pub(crate) fn check() -> bool {
     println!(
         "  generated histories: {OPERATIONS} operations, {CLIENTS} clients, 5 valid and 5 invalid"
     );
-    let generated = WORKLOADS.iter().map(|(name, shape)| Case::generated(name, *shape));
+    let generated = WORKLOADS.iter().map(|(name, workload)| Case::generated(name, *workload));
     external_cases
         .into_iter()
         .chain(generated)
@@ -81,16 +81,18 @@ pub(crate) fn check() -> bool {
 }
 
 impl Case {
-    fn generated(name: &str, shape: Workload) -> Self {
-        let both = |seed| {
-            let (right, wrong) = generated(shape, seed);
-            [(right, Some(Verdict::Linearizable)), (wrong, Some(Verdict::NotLinearizable))]
+    fn generated(name: &str, workload: Workload) -> Self {
+        let history_pair = |seed| {
+            let (valid, invalid) = generate_pair(workload, seed);
+            [(valid, Some(Verdict::Linearizable)), (invalid, Some(Verdict::NotLinearizable))]
         };
         Self {
             name: name.to_owned(),
-            object: ModelKind::Store,
-            histories: (0..5).flat_map(both).collect(),
-            published: shape.is_published().then_some((TEN_KEYS, BaselineScope::One)),
+            model: ModelKind::Store,
+            histories: (0..5).flat_map(history_pair).collect(),
+            baseline: workload
+                .has_baseline()
+                .then_some((TEN_KEYS_SECONDS, BaselineScope::SlowestHistory)),
         }
     }
 
@@ -98,20 +100,20 @@ impl Case {
     fn run(&self, mut peer: Option<&mut Porcupine>) -> bool {
         let mut cost = Cost::default();
         for (history, expected) in &self.histories {
-            let (seconds, verdict) = time(history, self.object);
-            cost.ours += seconds;
-            cost.slowest = cost.slowest.max(seconds);
-            cost.wrong += u32::from(expected.is_some_and(|expected| expected != verdict));
+            let (seconds, verdict) = time_checker(history, self.model);
+            cost.total_seconds += seconds;
+            cost.slowest_seconds = cost.slowest_seconds.max(seconds);
+            cost.wrong_verdicts += u32::from(expected.is_some_and(|expected| expected != verdict));
             let Some(peer) = peer.as_deref_mut() else { continue };
             match peer.check(history, MIN_TIMEOUT_SECONDS.max(TIMEOUT_FACTOR * seconds)) {
                 Ok((seconds, peer_verdict)) => {
-                    cost.theirs += seconds;
-                    cost.stopped += u32::from(peer_verdict == Verdict::Unknown);
-                    cost.wrong +=
+                    cost.peer_seconds += seconds;
+                    cost.peer_timeouts += u32::from(peer_verdict == Verdict::Unknown);
+                    cost.wrong_verdicts +=
                         u32::from(peer_verdict != Verdict::Unknown && peer_verdict != verdict);
                 }
-                Err(problem) => {
-                    println!("  {problem}");
+                Err(error) => {
+                    println!("  {error}");
                     return false;
                 }
             }
@@ -121,31 +123,33 @@ impl Case {
 
     fn report(&self, cost: &Cost, has_peer: bool) -> bool {
         let name = format!("  {}", self.name);
-        if cost.wrong > 0 {
+        if cost.wrong_verdicts > 0 {
             return report_target(
                 &name,
-                &format_seconds(cost.ours),
-                &format!("{} verdicts wrong", cost.wrong),
+                &format_seconds(cost.total_seconds),
+                &format!("{} verdicts wrong", cost.wrong_verdicts),
                 false,
             );
         }
-        let (ours, slowest) = (format_seconds(cost.ours), format_seconds(cost.slowest));
-        let (share, theirs) = match self.published {
+        let (ours, slowest) =
+            (format_seconds(cost.total_seconds), format_seconds(cost.slowest_seconds));
+        let (ratio, comparison) = match self.baseline {
             _ if has_peer => {
-                let stopped = match cost.stopped {
+                let peer_timeouts = match cost.peer_timeouts {
                     0 => String::new(),
-                    some => format!(" or more ({some} timeouts)"),
+                    count => format!(" or more ({count} timeouts)"),
                 };
                 (
-                    cost.ours / cost.theirs,
-                    format!("{ours} against {}{stopped}", format_seconds(cost.theirs)),
+                    cost.total_seconds / cost.peer_seconds,
+                    format!("{ours} against {}{peer_timeouts}", format_seconds(cost.peer_seconds)),
                 )
             }
-            Some((baseline, BaselineScope::All)) => {
-                (cost.ours / baseline, format!("{ours} against {} (recorded)", format_seconds(baseline)))
-            }
-            Some((baseline, BaselineScope::One)) => (
-                cost.slowest / baseline,
+            Some((baseline, BaselineScope::AllHistories)) => (
+                cost.total_seconds / baseline,
+                format!("{ours} against {} (recorded)", format_seconds(baseline)),
+            ),
+            Some((baseline, BaselineScope::SlowestHistory)) => (
+                cost.slowest_seconds / baseline,
                 format!("{slowest} against {} (recorded)", format_seconds(baseline)),
             ),
             None => {
@@ -157,15 +161,15 @@ impl Case {
                     &name,
                     &slowest,
                     &target,
-                    cost.slowest <= MAX_SECONDS_WITHOUT_BASELINE,
+                    cost.slowest_seconds <= MAX_SECONDS_WITHOUT_BASELINE,
                 );
             }
         };
-        let mut target = format!("{MAX_TIME_RATIO} of Porcupine at most: {theirs}");
+        let mut target = format!("{MAX_TIME_RATIO} of Porcupine at most: {comparison}");
         if self.histories.len() > 1 {
             target += &format!("; our slowest {slowest}");
         }
-        report_target(&name, &format!("{share:.4}"), &target, share <= MAX_TIME_RATIO)
+        report_target(&name, &format!("{ratio:.4}"), &target, ratio <= MAX_TIME_RATIO)
     }
 }
 
@@ -188,31 +192,31 @@ fn external_cases() -> Vec<Case> {
     let mut cases = Vec::new();
     for file in files("kv") {
         let name = file.file_stem().unwrap_or_default().to_string_lossy().into_owned();
-        let published = (name == "c10-ok").then_some((C10_OK, BaselineScope::All));
+        let baseline = (name == "c10-ok").then_some((C10_OK_SECONDS, BaselineScope::AllHistories));
         let histories = vec![read(Format::PorcupineKv, &file)];
-        cases.push(Case { name, object: ModelKind::Store, histories, published });
+        cases.push(Case { name, model: ModelKind::Store, histories, baseline });
     }
     let logs = files("etcd");
     if !logs.is_empty() {
         cases.push(Case {
             name: format!("{} etcd logs", logs.len()),
-            object: ModelKind::CasRegister,
+            model: ModelKind::CasRegister,
             histories: logs.iter().map(|log| read(Format::Etcd, log)).collect(),
-            published: Some((ETCD_LOGS, BaselineScope::All)),
+            baseline: Some((ETCD_LOGS_SECONDS, BaselineScope::AllHistories)),
         });
     }
     cases
 }
 
 /// Returns the best CPU time in seconds, and the verdict.
-fn time(history: &Rc<History>, object: ModelKind) -> (f64, Verdict) {
+fn time_checker(history: &Rc<History>, model: ModelKind) -> (f64, Verdict) {
     let mut best = f64::INFINITY;
     let mut verdict = Verdict::Unknown;
     for _ in 0..ROUNDS {
         let started = thread_cpu_seconds();
-        let mut judgement = LinearizabilityChecker::new(history.clone(), object, Budget::default())
+        let mut checker = LinearizabilityChecker::new(history.clone(), model, Budget::default())
             .expect("the model should support every operation");
-        verdict = judgement.decide();
+        verdict = checker.decide();
         best = best.min(thread_cpu_seconds() - started);
         if best > 1.0 {
             break;
@@ -222,8 +226,8 @@ fn time(history: &Rc<History>, object: ModelKind) -> (f64, Verdict) {
 }
 
 pub(crate) fn thread_cpu_seconds() -> f64 {
-    let time = clock_gettime(ClockId::ThreadCPUTime);
-    time.tv_sec as f64 + time.tv_nsec as f64 / 1e9
+    let cpu_time = clock_gettime(ClockId::ThreadCPUTime);
+    cpu_time.tv_sec as f64 + cpu_time.tv_nsec as f64 / 1e9
 }
 
 fn format_seconds(seconds: f64) -> String {

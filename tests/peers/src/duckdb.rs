@@ -44,17 +44,17 @@ impl DuckDb {
         started
     }
 
-    fn send(&mut self, text: &str, csv: &str) -> (f64, usize) {
+    fn send(&mut self, sql: &str, csv: &str) -> (f64, usize) {
         let stdin = self.python.stdin.as_mut().expect("stdin is piped");
-        writeln!(stdin, "{}", serde_json::json!([text, csv])).expect("failed to write to DuckDB");
+        writeln!(stdin, "{}", serde_json::json!([sql, csv])).expect("failed to write to DuckDB");
         let mut line = String::new();
         self.stdout.read_line(&mut line).expect("failed to read from DuckDB");
-        serde_json::from_str(&line).unwrap_or_else(|_| panic!("DuckDB rejected {text}"))
+        serde_json::from_str(&line).unwrap_or_else(|_| panic!("DuckDB rejected {sql}"))
     }
 
     /// Returns CPU milliseconds and the row count.
-    pub(crate) fn query(&mut self, text: &str) -> (f64, usize) {
-        self.send(text, "")
+    pub(crate) fn query(&mut self, sql: &str) -> (f64, usize) {
+        self.send(sql, "")
     }
 
     pub(crate) fn load(&mut self, table: &str, csv: &str) {

@@ -23,7 +23,7 @@ pub(crate) struct Workload {
 
 impl Workload {
     /// Whether a recorded Porcupine time exists for this workload.
-    pub(crate) fn is_published(self) -> bool {
+    pub(crate) fn has_baseline(self) -> bool {
         self.keys == 10 && self.puts + self.cas == 0
     }
 }
@@ -49,10 +49,10 @@ pub(crate) const WORKLOADS: [(&str, Workload); 8] = [
 ];
 
 /// Returns a linearizable history and a copy with one stale read.
-pub(crate) fn generated(workload: Workload, seed: u64) -> (Rc<History>, Rc<History>) {
+pub(crate) fn generate_pair(workload: Workload, seed: u64) -> (Rc<History>, Rc<History>) {
     // Inject the stale read as late as possible, so the checker must search a long valid prefix.
-    for planted in (0..OPERATIONS * 9 / 10).rev() {
-        let (history, injected) = run(workload, seed, Some(planted));
+    for stale_read_after in (0..OPERATIONS * 9 / 10).rev() {
+        let (history, injected) = run(workload, seed, Some(stale_read_after));
         if injected {
             return (Rc::new(run(workload, seed, None).0), Rc::new(history));
         }
@@ -61,100 +61,107 @@ pub(crate) fn generated(workload: Workload, seed: u64) -> (Rc<History>, Rc<Histo
 }
 
 /// Simulates clients of an atomic store. Also returns whether the stale read was injected.
-fn run(workload: Workload, seed: u64, planted: Option<u32>) -> (History, bool) {
+fn run(workload: Workload, seed: u64, stale_read_after: Option<u32>) -> (History, bool) {
     let mut rng = Rng::derive(seed, 4);
-    let mut record = HistoryRecorder::new(None);
+    let mut recorder = HistoryRecorder::new(None);
     let keys: Vec<String> = (0..workload.keys).map(|key| format!("k{key}")).collect();
     let mut store: Vec<Vec<(String, u32)>> = vec![vec![(String::new(), 0)]; keys.len()];
     // A client's pending operation: key, the random percentile that selects the operation type,
     // two operands, invocation step, and the result once the operation has taken effect.
     type PendingOp = (usize, u64, String, String, u32, Option<Result<String, ()>>);
-    let mut open: Vec<Option<PendingOp>> = vec![None; CLIENTS as usize];
+    let mut pending: Vec<Option<PendingOp>> = vec![None; CLIENTS as usize];
     let mut names: Vec<String> = (0..CLIENTS).map(|client| format!("c{client}")).collect();
-    let (mut invoked, mut moment, mut injected) = (0, 0, false);
+    let (mut invoked, mut step, mut injected) = (0, 0, false);
     let mut indeterminate = Vec::new();
-    while invoked < OPERATIONS || open.iter().any(Option::is_some) {
-        moment += 1;
+    while invoked < OPERATIONS || pending.iter().any(Option::is_some) {
+        step += 1;
         let client = rng.below(CLIENTS) as usize;
-        let Some((key, verb, one, two, started, answer)) = open[client].clone() else {
+        let Some((key, op_roll, operand, cas_value, started, result)) = pending[client].clone()
+        else {
             if invoked == OPERATIONS {
                 continue;
             }
             let key = rng.below(workload.keys) as usize;
-            let verb = rng.below(100);
+            let op_roll = rng.below(100);
             let mut value = || match workload.values {
                 Some(values) => rng.below(values).to_string(),
                 None => format!("{invoked}."),
             };
-            let (one, two) = (value(), value());
-            let one = match workload.values {
-                None if verb >= workload.appends + workload.puts => {
+            let (operand, cas_value) = (value(), value());
+            let operand = match workload.values {
+                None if op_roll >= workload.appends + workload.puts => {
                     store[key].last().map_or(String::new(), |it| it.0.clone())
                 }
-                _ => one,
+                _ => operand,
             };
-            let word = |record: &mut HistoryRecorder, text: &str| match text {
+            let intern = |recorder: &mut HistoryRecorder, text: &str| match text {
                 "" => shardlab::check::ABSENT,
-                text => record.intern(text),
+                text => recorder.intern(text),
             };
-            let (first, second) = (word(&mut record, &one), word(&mut record, &two));
-            let input = match verb {
-                verb if verb < workload.appends => Input::Append(first),
-                verb if verb < workload.appends + workload.puts => Input::Put(first),
-                verb if verb < workload.appends + workload.puts + workload.cas => {
-                    Input::Cas(first, second)
+            let (first, second) =
+                (intern(&mut recorder, &operand), intern(&mut recorder, &cas_value));
+            let input = match op_roll {
+                op_roll if op_roll < workload.appends => Input::Append(first),
+                op_roll if op_roll < workload.appends + workload.puts => Input::Put(first),
+                op_roll if op_roll < workload.appends + workload.puts + workload.cas => {
+                    Input::Cas { expected: first, new: second }
                 }
                 _ => Input::Get,
             };
-            let place = record.intern(&keys[key]);
-            record.call(&names[client], place, input, invoked).expect("the client has no pending operation");
-            open[client] = Some((key, verb, one, two, moment, None));
+            let key_symbol = recorder.intern(&keys[key]);
+            recorder
+                .call(&names[client], key_symbol, input, invoked)
+                .expect("the client has no pending operation");
+            pending[client] = Some((key, op_roll, operand, cas_value, step, None));
             invoked += 1;
             continue;
         };
-        let states = &mut store[key];
-        let current = states.last().map_or(String::new(), |it| it.0.clone());
-        let Some(answer) = answer else {
-            let (next, answer) = match verb {
-                verb if verb < workload.appends => {
-                    (Some(format!("{current}{one}")), Ok(String::new()))
+        let versions = &mut store[key];
+        let current = versions.last().map_or(String::new(), |it| it.0.clone());
+        let Some(result) = result else {
+            let (next, result) = match op_roll {
+                op_roll if op_roll < workload.appends => {
+                    (Some(format!("{current}{operand}")), Ok(String::new()))
                 }
-                verb if verb < workload.appends + workload.puts => {
-                    (Some(one.clone()), Ok(String::new()))
+                op_roll if op_roll < workload.appends + workload.puts => {
+                    (Some(operand.clone()), Ok(String::new()))
                 }
-                verb if verb < workload.appends + workload.puts + workload.cas => {
-                    if current == one {
-                        (Some(two.clone()), Ok(String::new()))
+                op_roll if op_roll < workload.appends + workload.puts + workload.cas => {
+                    if current == operand {
+                        (Some(cas_value.clone()), Ok(String::new()))
                     } else {
                         (None, Err(()))
                     }
                 }
                 _ => (None, Ok(current)),
             };
-            states.extend(next.map(|next| (next, moment)));
-            open[client] = Some((key, verb, one, two, started, Some(answer)));
+            versions.extend(next.map(|next| (next, step)));
+            pending[client] = Some((key, op_roll, operand, cas_value, started, Some(result)));
             continue;
         };
-        open[client] = None;
-        let reads = verb >= workload.appends + workload.puts + workload.cas;
+        pending[client] = None;
+        let is_read = op_roll >= workload.appends + workload.puts + workload.cas;
         if rng.below(100) < workload.lost {
-            record.complete(&names[client], Output::Unknown, invoked).expect("the client has a pending operation");
+            recorder
+                .complete(&names[client], Output::Unknown, invoked)
+                .expect("the client has a pending operation");
             names[client].push('\'');
-            indeterminate.extend([one, two]);
+            indeterminate.extend([operand, cas_value]);
             continue;
         }
-        let output = match answer {
+        let output = match result {
             Err(()) => Output::Mismatch,
-            Ok(_) if !reads => Output::Done,
+            Ok(_) if !is_read => Output::Done,
             Ok(found) => {
                 let mut found = found;
                 // Pick a value overwritten long before this read that cannot have been rewritten.
-                let old = states.iter().rposition(|(_, at)| at + 2_000 < started).unwrap_or(0);
-                let stale = states[..old].iter().rev().find(|(text, _)| {
+                let cutoff = versions.iter().rposition(|(_, at)| at + 2_000 < started).unwrap_or(0);
+                let stale = versions[..cutoff].iter().rev().find(|(text, _)| {
                     !indeterminate.contains(text)
-                        && states[old..].iter().all(|(other, _)| other != text)
+                        && versions[cutoff..].iter().all(|(other, _)| other != text)
                 });
-                if planted.is_some_and(|planted| !injected && invoked >= planted)
+                if stale_read_after
+                    .is_some_and(|stale_read_after| !injected && invoked >= stale_read_after)
                     && let Some((text, _)) = stale
                 {
                     injected = true;
@@ -162,11 +169,13 @@ fn run(workload: Workload, seed: u64, planted: Option<u32>) -> (History, bool) {
                 }
                 match found.as_str() {
                     "" => Output::Found(shardlab::check::ABSENT),
-                    text => Output::Found(record.intern(text)),
+                    text => Output::Found(recorder.intern(text)),
                 }
             }
         };
-        record.complete(&names[client], output, invoked).expect("the client has a pending operation");
+        recorder
+            .complete(&names[client], output, invoked)
+            .expect("the client has a pending operation");
     }
-    (record.into_history(), injected)
+    (recorder.into_history(), injected)
 }

@@ -21,9 +21,9 @@ const LOAD_MILLIS: u64 = 2_000;
 const PROPOSALS_PER_MILLI: u64 = 64;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Default)]
-struct Bytes;
+struct CounterApp;
 
-impl Payload for Bytes {
+impl Payload for CounterApp {
     type Command = [u64; 2];
     type State = u64;
     fn command_bytes(_: &[u64; 2]) -> u64 {
@@ -37,7 +37,7 @@ impl Payload for Bytes {
     }
 }
 
-impl App for Bytes {
+impl App for CounterApp {
     type Output = ();
     type Options = ();
 
@@ -49,25 +49,25 @@ impl App for Bytes {
     }
 }
 
-type HostWorld = World<Host<Bytes>>;
-type Events = Vec<Event<Host<Bytes>>>;
+type HostWorld = World<Host<CounterApp>>;
+type Events = Vec<Event<Host<CounterApp>>>;
 
-fn now() -> std::time::Duration {
+fn cpu_time() -> std::time::Duration {
     let spent = clock_gettime(ClockId::ProcessCPUTime);
     std::time::Duration::new(spent.tv_sec as u64, spent.tv_nsec as u32)
 }
 
-fn build_world(groups: u32, quiet_after: u32, linger: Duration) -> HostWorld {
+fn build_world(groups: u32, quiesce_after: u32, linger: Duration) -> HostWorld {
     let mut world = World::new(1, LinkProfile::default());
     let members = Rc::new(Membership::from_voters((0..HOSTS).map(NodeId)));
     let groups: Vec<_> = (0..groups).map(|group| (GroupId(group), members.clone())).collect();
     let mut out = Vec::new();
     for host in 0..HOSTS {
-        let chance = Rng::derive(1, u64::from(host)).next_u64();
+        let seed = Rng::derive(1, u64::from(host)).next_u64();
         let config = Config {
             groups: groups.clone(),
-            seed: chance,
-            quiesce_after: quiet_after,
+            seed: seed,
+            quiesce_after: quiesce_after,
             linger,
             ..Config::default()
         };
@@ -95,8 +95,8 @@ fn advance(
 }
 
 /// Events per simulated second.
-fn idle(groups: u32, quiet_after: u32) -> u64 {
-    let mut world = build_world(groups, quiet_after, Duration::ZERO);
+fn idle_event_rate(groups: u32, quiesce_after: u32) -> u64 {
+    let mut world = build_world(groups, quiesce_after, Duration::ZERO);
     let mut events = 0;
     let mut out = Vec::new();
     advance(&mut world, Duration::seconds(8), &mut out, |_| {});
@@ -108,8 +108,8 @@ fn idle(groups: u32, quiet_after: u32) -> u64 {
 struct LoadStats {
     /// Proposals per CPU second.
     rate: f64,
-    messages: f64,
-    writes: f64,
+    messages_per_proposal: f64,
+    writes_per_proposal: f64,
     all_committed: bool,
 }
 
@@ -120,7 +120,7 @@ fn leader(world: &HostWorld, group: u32) -> Option<NodeId> {
     })
 }
 
-fn loaded(groups: u32) -> LoadStats {
+fn measure_load(groups: u32) -> LoadStats {
     let mut best = LoadStats::default();
     for _ in 0..ROUNDS {
         let mut world = build_world(groups, Config::default().quiesce_after, Duration::micros(500));
@@ -128,7 +128,7 @@ fn loaded(groups: u32) -> LoadStats {
         advance(&mut world, Duration::seconds(4), &mut out, |_| {});
         let leaders: Vec<_> = (0..groups).map(|group| leader(&world, group)).collect();
         let (mut messages, mut writes) = (0_u64, 0_u64);
-        let started = now();
+        let started = cpu_time();
         let mut count = |out: &Events| {
             for event in out {
                 messages += u64::from(matches!(event.kind, SimEventKind::Sent { .. }));
@@ -148,17 +148,17 @@ fn loaded(groups: u32) -> LoadStats {
             }
         }
         advance(&mut world, Duration::millis(200), &mut out, &mut count);
-        let spent = now().checked_sub(started).unwrap_or_default().as_secs_f64();
-        let all = (LOAD_MILLIS * PROPOSALS_PER_MILLI) as f64;
+        let spent = cpu_time().checked_sub(started).unwrap_or_default().as_secs_f64();
+        let proposals = (LOAD_MILLIS * PROPOSALS_PER_MILLI) as f64;
         let applied: u64 = (0..groups)
             .filter_map(|group| world.machine(NodeId(0)).and_then(|it| it.member(GroupId(group))))
             .map(|member| *member.state())
             .sum();
-        if all / spent > best.rate {
+        if proposals / spent > best.rate {
             best = LoadStats {
-                rate: all / spent,
-                messages: messages as f64 / all,
-                writes: writes as f64 / all,
+                rate: proposals / spent,
+                messages_per_proposal: messages as f64 / proposals,
+                writes_per_proposal: writes as f64 / proposals,
                 all_committed: applied == LOAD_MILLIS * PROPOSALS_PER_MILLI,
             };
         }
@@ -167,35 +167,45 @@ fn loaded(groups: u32) -> LoadStats {
 }
 
 pub(crate) fn groups() -> bool {
-    let quiet = Config::default().quiesce_after;
-    let (one, awake) = (idle(1, 0), idle(100, 0));
-    let (resting, many) = (idle(100, quiet), idle(1_000, quiet));
+    let quiesce_after = Config::default().quiesce_after;
+    let (one_group, unquiesced_100) = (idle_event_rate(1, 0), idle_event_rate(100, 0));
+    let (quiesced_100, quiesced_1000) =
+        (idle_event_rate(100, quiesce_after), idle_event_rate(1_000, quiesce_after));
     let mut passed = true;
     let events = |count: u64| format!("{count} events/s");
-    passed &= report_target("idle: one group, no quiescence", &events(one), "baseline", one > 0);
+    passed &= report_target(
+        "idle: one group, no quiescence",
+        &events(one_group),
+        "baseline",
+        one_group > 0,
+    );
     passed &= report_target(
         "idle: 100 groups, no quiescence",
-        &events(awake),
+        &events(unquiesced_100),
         "(heartbeats are coalesced)",
         true,
     );
     passed &= report_target(
         "idle: 100 groups",
-        &events(resting),
+        &events(quiesced_100),
         "at most 3x the baseline",
-        resting <= 3 * one,
+        quiesced_100 <= 3 * one_group,
     );
-    passed &=
-        report_target("idle: 1,000 groups", &events(many), "at most 3x the baseline", many <= 3 * one);
+    passed &= report_target(
+        "idle: 1,000 groups",
+        &events(quiesced_1000),
+        "at most 3x the baseline",
+        quiesced_1000 <= 3 * one_group,
+    );
     for groups in [1, 100, 1_000] {
-        let load = loaded(groups);
+        let load = measure_load(groups);
         let label = format!("loaded: {groups} groups");
         let measured = format!("{:.0} /s", load.rate);
-        let more = format!(
+        let details = format!(
             "proposals per CPU second; {:.2} messages and {:.2} writes each",
-            load.messages, load.writes
+            load.messages_per_proposal, load.writes_per_proposal
         );
-        passed &= report_target(&label, &measured, &more, load.all_committed);
+        passed &= report_target(&label, &measured, &details, load.all_committed);
     }
     passed
 }

@@ -14,58 +14,57 @@ const SECONDS_MAX: f64 = 2.0;
 const GROWTH_MAX: f64 = 15.0;
 
 pub(crate) fn isolation() -> bool {
-    println!(
-        "isolation: {ACCESSES} list accesses per transaction; no native baseline available"
-    );
-    let (few, many) = (time(TRANSACTIONS / 10), time(TRANSACTIONS));
-    let growth = many / few;
+    println!("isolation: {ACCESSES} list accesses per transaction; no native baseline available");
+    let (small_seconds, large_seconds) =
+        (time_checker(TRANSACTIONS / 10), time_checker(TRANSACTIONS));
+    let growth = large_seconds / small_seconds;
     let target = format!("at most {SECONDS_MAX} s of CPU time");
     let fast = report_target(
         &format!("{TRANSACTIONS} transactions"),
-        &format!("{many:.2} s"),
+        &format!("{large_seconds:.2} s"),
         &target,
-        many <= SECONDS_MAX,
+        large_seconds <= SECONDS_MAX,
     );
     let target = format!("at most {GROWTH_MAX}x for 10x the input");
     fast & report_target("growth", &format!("{growth:.1}"), &target, growth <= GROWTH_MAX)
 }
 
 /// Best of three rounds, in CPU seconds.
-fn time(count: u32) -> f64 {
-    let history = serial(count);
+fn time_checker(count: u32) -> f64 {
+    let history = serial_history(count);
     let round = |_| {
         let started = thread_cpu_seconds();
-        let found = check(&history);
-        assert!(found.anomalies.is_empty(), "{found:?}");
+        let report = check(&history);
+        assert!(report.anomalies.is_empty(), "{report:?}");
         thread_cpu_seconds() - started
     };
     (0..3).map(round).fold(f64::MAX, f64::min)
 }
 
-fn serial(count: u32) -> TxnHistory {
+fn serial_history(count: u32) -> TxnHistory {
     let (mut history, mut rng) = (TxnHistory::default(), Rng::derive(5, 5));
     let mut lists = std::collections::BTreeMap::new();
     for number in 0..count {
-        let accesses = (0..ACCESSES).map(|part| {
+        let accesses = (0..ACCESSES).map(|access_index| {
             // Use a sliding window of keys to keep the lists short.
             let key =
                 history.symbols.intern(&format!("k{}", number / 200 * 20 + rng.below(20) as u32));
             let list: &mut Vec<_> = lists.entry(key).or_default();
             if rng.bernoulli(500_000) {
-                return MicroOp::ReadList(key, list.clone());
+                return MicroOp::ReadList { key, values: list.clone() };
             }
-            let value = history.symbols.intern(&format!("{number}.{part}"));
+            let value = history.symbols.intern(&format!("{number}.{access_index}"));
             list.push(value);
-            MicroOp::Append(key, value)
+            MicroOp::Append { key, value }
         });
         let accesses = accesses.collect();
         let client = history.symbols.intern(&format!("c{}", number % 10));
-        let (call, back, fate) = (2 * number, 2 * number + 1, TxnOutcome::Committed);
+        let (call_time, return_time, outcome) = (2 * number, 2 * number + 1, TxnOutcome::Committed);
         history.transactions.push(Transaction {
             client,
-            call_time: call,
-            return_time: back,
-            outcome: fate,
+            call_time: call_time,
+            return_time: return_time,
+            outcome: outcome,
             accesses,
             display_id: number + 1,
         });

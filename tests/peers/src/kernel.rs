@@ -20,13 +20,14 @@ pub(crate) fn kernel() -> bool {
     let mut rates = Vec::new();
     let mut passed = true;
     for nodes in [5, 50, 1_000] {
-        let ours = rate_of(nodes);
+        let ours = event_rate(nodes);
         let heap = rate(|| bare_heap(u64::from(nodes)));
         let measured = format!("{:.2} M events/s", ours / 1e6);
-        let published = rate(|| crate::nexosim::ping(nodes as usize, EVENTS).unwrap_or_default());
+        let nexosim_rate =
+            rate(|| crate::nexosim::ping(nodes as usize, EVENTS).unwrap_or_default());
         let target = format!(
             "5 M/s; NeXosim {:.2} M/s, bare heap {:.2} M/s ({:.1}x ours)",
-            published / 1e6,
+            nexosim_rate / 1e6,
             heap / 1e6,
             heap / ours
         );
@@ -50,7 +51,7 @@ pub(crate) fn kernel() -> bool {
         )
 }
 
-pub(crate) fn rate_of(nodes: u32) -> f64 {
+pub(crate) fn event_rate(nodes: u32) -> f64 {
     rate(|| black_box(ping(nodes, EVENTS)).0)
 }
 

@@ -1,5 +1,6 @@
 //! Native benchmarks against other implementations. Run with `cargo xtask bench`.
 
+mod bulk_placement;
 mod check;
 mod duckdb;
 mod generated;
@@ -11,12 +12,11 @@ mod nexosim;
 mod placement;
 mod porcupine;
 mod raft;
-mod records;
 mod seek;
 mod shards;
 mod sql;
+mod sqllogictest;
 mod store;
-mod survey;
 mod tpch;
 mod txn;
 
@@ -27,9 +27,9 @@ fn main() {
     let names: Vec<String> = std::env::args().skip(1).collect();
     // Native baselines for the browser benchmarks.
     for (name, rate) in [
-        ("kernel-rate", (|| kernel::rate_of(5)) as fn() -> f64),
+        ("kernel-rate", (|| kernel::event_rate(5)) as fn() -> f64),
         ("session-rate", raft::session_rate),
-        ("sql-time", sql::time),
+        ("sql-time", sql::mean_query_ms),
     ] {
         if names.iter().any(|it| it == name) {
             println!("{}", rate());
@@ -47,10 +47,10 @@ fn main() {
     }
     if selected("placement") {
         passed &= placement::placement();
-        passed &= survey::survey();
+        passed &= bulk_placement::bulk_placement();
     }
     if names.iter().any(|name| name == "survey") {
-        passed &= survey::survey();
+        passed &= bulk_placement::bulk_placement();
     }
     if selected("raft") {
         passed &= raft::raft();
@@ -72,10 +72,10 @@ fn main() {
         passed &= txn::txn();
     }
     if selected("sql") {
-        passed &= sql::sql() & tpch::tpch() & records::records();
+        passed &= sql::sql() & tpch::tpch() & sqllogictest::sqllogictest();
     }
     if names.iter().any(|name| name == "records") {
-        passed &= records::records();
+        passed &= sqllogictest::sqllogictest();
     }
     std::process::exit(i32::from(!passed));
 }

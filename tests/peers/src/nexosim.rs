@@ -46,7 +46,8 @@ impl PingNode {
     fn on_pong(&mut self, number: u32, context: &Context<Self>) {
         EVENT_COUNT.fetch_add(1, Ordering::Relaxed);
         let latency = self.draw_latency();
-        let _ = context.schedule_event(latency, schedulable!(Self::send_ping), number.wrapping_add(1));
+        let _ =
+            context.schedule_event(latency, schedulable!(Self::send_ping), number.wrapping_add(1));
     }
 
     #[nexosim(schedulable)]

@@ -23,9 +23,9 @@ use crate::measure::report_target;
 const VNODES: u32 = 150;
 const KEYS: usize = 65_536;
 const ROUNDS: usize = 11;
-const SLICE: Duration = Duration::from_millis(10);
+const ROUND_DURATION: Duration = Duration::from_millis(10);
 
-fn now() -> Duration {
+fn cpu_time() -> Duration {
     let spent = clock_gettime(ClockId::ThreadCPUTime);
     Duration::new(spent.tv_sec as u64, spent.tv_nsec as u32)
 }
@@ -66,9 +66,9 @@ impl BuildHasher for BuildMix {
 struct Vnode(u32, u32);
 
 #[derive(Clone)]
-struct Named(String);
+struct NamedNode(String);
 
-impl conhash::Node for Named {
+impl conhash::Node for NamedNode {
     fn name(&self) -> String {
         self.0.clone()
     }
@@ -95,28 +95,28 @@ impl ReferenceRing {
         points
     }
 
-    fn of(nodes: u32) -> Self {
-        let mut row: Vec<(u64, u32)> = (0..nodes).flat_map(Self::points).collect();
-        row.sort_unstable();
-        Self(row)
+    fn new(nodes: u32) -> Self {
+        let mut sorted: Vec<(u64, u32)> = (0..nodes).flat_map(Self::points).collect();
+        sorted.sort_unstable();
+        Self(sorted)
     }
 
     #[inline]
-    fn first(&self, hash: u64) -> usize {
+    fn successor_index(&self, hash: u64) -> usize {
         self.0.partition_point(|(point, _)| *point < hash)
     }
 
     #[inline]
     fn get(&self, hash: u64) -> u32 {
-        let at = self.first(hash);
-        self.0[if at == self.0.len() { 0 } else { at }].1
+        let index = self.successor_index(hash);
+        self.0[if index == self.0.len() { 0 } else { index }].1
     }
 
-    fn three(&self, hash: u64) -> [u32; 3] {
-        let at = self.first(hash);
+    fn three_replicas(&self, hash: u64) -> [u32; 3] {
+        let index = self.successor_index(hash);
         let mut found = [u32::MAX; 3];
         let mut len = 0;
-        for (_, node) in self.0[at..].iter().chain(&self.0[..at]) {
+        for (_, node) in self.0[index..].iter().chain(&self.0[..index]) {
             if !found[..len].contains(node) {
                 found[len] = *node;
                 len += 1;
@@ -130,20 +130,20 @@ impl ReferenceRing {
 
     /// Merges the sorted `points` into a copy of the ring.
     fn merged(&self, points: &[(u64, u32)]) -> Vec<(u64, u32)> {
-        let mut row = Vec::with_capacity(self.0.len() + points.len());
+        let mut sorted = Vec::with_capacity(self.0.len() + points.len());
         let (mut left, mut right) = (self.0.iter().peekable(), points.iter().peekable());
-        while let (Some(one), Some(two)) = (left.peek(), right.peek()) {
-            if one < two {
-                row.push(**one);
+        while let (Some(next_left), Some(next_right)) = (left.peek(), right.peek()) {
+            if next_left < next_right {
+                sorted.push(**next_left);
                 left.next();
             } else {
-                row.push(**two);
+                sorted.push(**next_right);
                 right.next();
             }
         }
-        row.extend(left);
-        row.extend(right);
-        row
+        sorted.extend(left);
+        sorted.extend(right);
+        sorted
     }
 }
 
@@ -155,19 +155,19 @@ fn with_nodes<P: Placement>(mut placement: P, nodes: u32) -> P {
     placement
 }
 
-fn spot(key: u64) -> HashedKey<'static> {
+fn hashed_key(key: u64) -> HashedKey<'static> {
     HashedKey { position: mix(key), key: &[] }
 }
 
-fn owner(placement: impl Placement + 'static) -> BatchLookup {
-    batch_lookup(move |key| placement.owner(spot(key)).map_or(0, |node| u64::from(node.0)))
+fn owner_lookup(placement: impl Placement + 'static) -> BatchLookup {
+    batch_lookup(move |key| placement.owner(hashed_key(key)).map_or(0, |node| u64::from(node.0)))
 }
 
 fn contestants(nodes: u32) -> Vec<Contestant> {
-    let row = ReferenceRing::of(nodes);
-    let three = row.clone();
+    let sorted = ReferenceRing::new(nodes);
+    let replica_reference = sorted.clone();
     let ring = with_nodes(Ring::new(VNODES), nodes);
-    let walk = ring.clone();
+    let replica_ring = ring.clone();
     let mut sip: hashring::HashRing<Vnode> = hashring::HashRing::new();
     let mut fast: hashring::HashRing<Vnode, BuildMix> = hashring::HashRing::with_hasher(BuildMix);
     let vnodes = || (0..nodes).flat_map(|node| (0..VNODES).map(move |number| Vnode(node, number)));
@@ -180,9 +180,9 @@ fn contestants(nodes: u32) -> Vec<Contestant> {
         .vnodes(VNODES as usize)
         .nodes(&ids)
         .build();
-    let mut con = conhash::ConsistentHash::new();
+    let mut conhash_ring = conhash::ConsistentHash::new();
     for node in 0..nodes {
-        con.add(&Named(format!("n{node}")), VNODES as usize);
+        conhash_ring.add(&NamedNode(format!("n{node}")), VNODES as usize);
     }
     let mut tree = hash_rings::consistent::Ring::with_hasher(BuildMix);
     let all: &'static [u32] = ids.clone().leak();
@@ -192,36 +192,49 @@ fn contestants(nodes: u32) -> Vec<Contestant> {
     let jumper = jumphash::JumpHasher::new();
     let table = maglev::Maglev::with_hasher(ids, BuildMix);
     vec![
-        ("reference: sorted array, binary search", batch_lookup(move |key| row.get(mix(key)).into())),
+        (
+            "reference: sorted array, binary search",
+            batch_lookup(move |key| sorted.get(mix(key)).into()),
+        ),
         ("ring", batch_lookup(move |key| ring.owner_at(mix(key)).map_or(0, |node| node.0.into()))),
         (
             "hashring 0.3.6, as shipped",
-            batch_lookup(move |key| get(sip.get(&key).map(|node| node.0))),
+            batch_lookup(move |key| node_or_zero(sip.get(&key).map(|node| node.0))),
         ),
-        ("hashring 0.3.6, mix", batch_lookup(move |key| get(fast.get(&key).map(|node| node.0)))),
+        (
+            "hashring 0.3.6, mix",
+            batch_lookup(move |key| node_or_zero(fast.get(&key).map(|node| node.0))),
+        ),
         ("consistent_hash_ring 0.8.0, as shipped", batch_lookup(move |key| (*fnv.get(key)).into())),
         ("consistent_hash_ring 0.8.0, mix", batch_lookup(move |key| (*mixed.get(key)).into())),
         (
             "conhash 0.5.1",
             batch_lookup(move |key| {
-                con.get(&key.to_le_bytes()).map_or(0, |node| node.0.len() as u64)
+                conhash_ring.get(&key.to_le_bytes()).map_or(0, |node| node.0.len() as u64)
             }),
         ),
         ("hash-rings 1.1.0, mix", batch_lookup(move |key| (*tree.get_node(&key)).into())),
-        ("three replicas: reference", batch_lookup(move |key| three.three(mix(key))[2].into())),
+        (
+            "three replicas: reference",
+            batch_lookup(move |key| replica_reference.three_replicas(mix(key))[2].into()),
+        ),
         (
             "three replicas: ring",
             batch_lookup(move |key| {
-                walk.owners(spot(key), 3).as_slice().last().map_or(0, |node| node.0.into())
+                replica_ring
+                    .owners(hashed_key(key), 3)
+                    .as_slice()
+                    .last()
+                    .map_or(0, |node| node.0.into())
             }),
         ),
-        ("modulo", owner(with_nodes(Modulo::default(), nodes))),
-        ("slots", owner(with_nodes(Slots::new(16_384, SlotHash::Even), nodes))),
-        ("jump", owner(with_nodes(Jump::default(), nodes))),
+        ("modulo", owner_lookup(with_nodes(Modulo::default(), nodes))),
+        ("slots", owner_lookup(with_nodes(Slots::new(16_384, SlotHash::Even), nodes))),
+        ("jump", owner_lookup(with_nodes(Jump::default(), nodes))),
         ("jumphash 0.1.9", batch_lookup(move |key| jumper.slot(&key, nodes).into())),
         (
             "maglev",
-            owner({
+            owner_lookup({
                 let mut table = Maglev::new(65_537);
                 let names: Vec<String> = (0..nodes).map(|number| format!("n{number}")).collect();
                 let all: Vec<NodeSpec<'_>> = (0..nodes)
@@ -232,32 +245,32 @@ fn contestants(nodes: u32) -> Vec<Contestant> {
                 table
             }),
         ),
-        ("maglev 0.2.1, mix", batch_lookup(move |key| get(table.get(&key).copied()))),
-        ("anchor", owner(with_nodes(Anchor::new(nodes * 2), nodes))),
-        ("rendezvous", owner(with_nodes(Rendezvous::default(), nodes))),
+        ("maglev 0.2.1, mix", batch_lookup(move |key| node_or_zero(table.get(&key).copied()))),
+        ("anchor", owner_lookup(with_nodes(Anchor::new(nodes * 2), nodes))),
+        ("rendezvous", owner_lookup(with_nodes(Rendezvous::default(), nodes))),
     ]
 }
 
-fn get(node: Option<u32>) -> u64 {
+fn node_or_zero(node: Option<u32>) -> u64 {
     node.unwrap_or(0).into()
 }
 
 /// Returns each contestant's median nanoseconds per lookup and median ratio to the first.
-fn lookups(contestants: &[Contestant]) -> Vec<(f64, f64)> {
+fn time_lookups(contestants: &[Contestant]) -> Vec<(f64, f64)> {
     let keys: Vec<u64> = (0..KEYS as u64).map(|n| mix(n ^ 0x5eed)).collect();
     let mut times = vec![Vec::new(); contestants.len()];
     for round in 0..=ROUNDS {
-        for (at, (_, lookup)) in contestants.iter().enumerate() {
-            let (mut count, mut sum, start) = (0_u64, 0_u64, now());
-            while now() - start < SLICE {
+        for (index, (_, lookup)) in contestants.iter().enumerate() {
+            let (mut count, mut sum, start) = (0_u64, 0_u64, cpu_time());
+            while cpu_time() - start < ROUND_DURATION {
                 let first = (count as usize * 997) % (KEYS - 4_096);
                 sum = sum.wrapping_add(lookup(black_box(&keys[first..first + 4_096])));
                 count += 4_096;
             }
             black_box(sum);
-            let nanos = (now() - start).as_nanos() as f64 / count as f64;
+            let nanos = (cpu_time() - start).as_nanos() as f64 / count as f64;
             if round > 0 {
-                times[at].push(nanos);
+                times[index].push(nanos);
             }
         }
     }
@@ -277,14 +290,14 @@ fn median(values: &mut [f64]) -> f64 {
 }
 
 /// Alternates both closures. Returns the median time ratio and the subject's median microseconds.
-fn ratio(mut one: impl FnMut(), mut two: impl FnMut()) -> (f64, f64) {
+fn ratio(mut subject: impl FnMut(), mut baseline: impl FnMut()) -> (f64, f64) {
     let (mut ratios, mut micros) = (Vec::new(), Vec::new());
     for _ in 0..2 * ROUNDS + 1 {
-        let start = now();
-        one();
-        let middle = now();
-        two();
-        let end = now();
+        let start = cpu_time();
+        subject();
+        let middle = cpu_time();
+        baseline();
+        let end = cpu_time();
         let first = (middle - start).as_secs_f64();
         ratios.push(first / (end - middle).as_secs_f64().max(1e-9));
         micros.push(first * 1e6);
@@ -299,13 +312,14 @@ fn plain_maglev(size: u32, permutations: &[(u32, u32)]) -> Vec<u32> {
     let mut filled = 0;
     loop {
         for (node, (offset, skip)) in permutations.iter().enumerate() {
-            let slot = |turn: u64| (u64::from(*offset) + turn * u64::from(*skip)) % u64::from(size);
-            let mut at = slot(next[node]) as usize;
-            while table[at] != u32::MAX {
+            let slot =
+                |attempt: u64| (u64::from(*offset) + attempt * u64::from(*skip)) % u64::from(size);
+            let mut index = slot(next[node]) as usize;
+            while table[index] != u32::MAX {
                 next[node] += 1;
-                at = slot(next[node]) as usize;
+                index = slot(next[node]) as usize;
             }
-            table[at] = node as u32;
+            table[index] = node as u32;
             next[node] += 1;
             filled += 1;
             if filled == size {
@@ -317,27 +331,30 @@ fn plain_maglev(size: u32, permutations: &[(u32, u32)]) -> Vec<u32> {
 
 pub(crate) fn placement() -> bool {
     let mut passed = true;
-    for (nodes, bar) in [(10, 0.30), (100, 0.25), (1_000, 0.12)] {
+    for (nodes, max_ratio) in [(10, 0.30), (100, 0.25), (1_000, 0.12)] {
         let all = contestants(nodes);
-        let found = lookups(&all);
+        let timings = time_lookups(&all);
         println!("{nodes} nodes, {VNODES} vnodes each            ns/lookup    vs reference");
-        for ((name, _), (nanos, ratio)) in all.iter().zip(&found) {
+        for ((name, _), (nanos, ratio)) in all.iter().zip(&timings) {
             println!("  {name:<42} {nanos:>9.1} {ratio:>15.2}");
         }
-        let of = |name: &str| {
-            all.iter().zip(&found).find(|((n, _), _)| n.starts_with(name)).map_or(1.0, |(_, f)| f.1)
+        let ratio_of = |name: &str| {
+            all.iter()
+                .zip(&timings)
+                .find(|((n, _), _)| n.starts_with(name))
+                .map_or(1.0, |(_, f)| f.1)
         };
-        let ring = of("ring");
+        let ring = ratio_of("ring");
         passed &= report_target(
             &format!("a lookup on the ring, {nodes} nodes"),
             &format!("{ring:.2}"),
-            &format!("at most {bar:.2} of the reference"),
-            ring <= bar,
+            &format!("at most {max_ratio:.2} of the reference"),
+            ring <= max_ratio,
         );
         let published = ["hashring", "consistent_hash_ring", "conhash", "hash-rings"];
         let fastest = all
             .iter()
-            .zip(&found)
+            .zip(&timings)
             .filter(|((name, _), _)| published.iter().any(|it| name.starts_with(it)))
             .map(|(_, (_, ratio))| *ratio)
             .fold(f64::MAX, f64::min);
@@ -347,35 +364,36 @@ pub(crate) fn placement() -> bool {
             "at least 4 times",
             fastest / ring >= 4.0,
         );
-        let copies = of("three replicas: ring") / of("three replicas: reference");
-        let to_lookup = of("three replicas: ring");
+        let replicas_ratio =
+            ratio_of("three replicas: ring") / ratio_of("three replicas: reference");
+        let replicas_to_lookup = ratio_of("three replicas: ring");
         passed &= report_target(
             "three distinct replicas",
-            &format!("{to_lookup:.2}"),
-            &format!("at most 2x a reference lookup ({copies:.2}x its replica lookup)"),
-            to_lookup <= 2.0,
+            &format!("{replicas_to_lookup:.2}"),
+            &format!("at most 2x a reference lookup ({replicas_ratio:.2}x its replica lookup)"),
+            replicas_to_lookup <= 2.0,
         );
     }
-    passed &= joins();
-    passed & tables()
+    passed &= bench_joins();
+    passed & bench_maglev_tables()
 }
 
-fn joins() -> bool {
+fn bench_joins() -> bool {
     let mut passed = true;
     for nodes in [10_u32, 100, 1_000] {
-        let row = ReferenceRing::of(nodes);
+        let sorted = ReferenceRing::new(nodes);
         let ring = with_nodes(Ring::new(VNODES), nodes);
-        let place = NodeSpec { node: NodeId(nodes), name: "newcomer", weight: 100 };
+        let new_node = NodeSpec { node: NodeId(nodes), name: "newcomer", weight: 100 };
         // Cloning is excluded from the timing; computing the points is included.
         let mut copies: Vec<Ring> = (0..2 * ROUNDS + 1).map(|_| ring.clone()).collect();
         let (ratio, micros) = ratio(
             || {
                 if let Some(mut ring) = copies.pop() {
-                    ring.join(black_box(&place));
+                    ring.join(black_box(&new_node));
                     std::mem::forget(black_box(ring));
                 }
             },
-            || std::mem::forget(black_box(row.merged(&ReferenceRing::points(black_box(nodes))))),
+            || std::mem::forget(black_box(sorted.merged(&ReferenceRing::points(black_box(nodes))))),
         );
         let (label, measured) = (
             format!("one node joins {nodes}, index included"),
@@ -396,7 +414,7 @@ fn joins() -> bool {
     passed
 }
 
-fn tables() -> bool {
+fn bench_maglev_tables() -> bool {
     let mut passed = true;
     for (nodes, size) in [(10_u32, 65_537_u32), (100, 65_537), (1_000, 65_537), (100, 655_373)] {
         let permutations: Vec<(u32, u32)> = (0..nodes)

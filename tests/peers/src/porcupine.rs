@@ -23,7 +23,7 @@ pub(crate) struct Porcupine {
 }
 
 #[derive(Deserialize)]
-struct Answer {
+struct Response {
     verdict: String,
     seconds: f64,
 }
@@ -54,14 +54,14 @@ impl Porcupine {
         self.stdin.write_all(dump(history, limit)?.as_bytes()).map_err(io_error)?;
         let mut line = String::new();
         self.stdout.read_line(&mut line).map_err(io_error)?;
-        let answer: Answer =
+        let response: Response =
             serde_json::from_str(&line).map_err(|error| format!("{line}: {error}"))?;
-        let verdict = match answer.verdict.as_str() {
+        let verdict = match response.verdict.as_str() {
             "yes" => Verdict::Linearizable,
             "no" => Verdict::NotLinearizable,
             _ => Verdict::Unknown,
         };
-        Ok((answer.seconds, verdict))
+        Ok((response.seconds, verdict))
     }
 }
 
@@ -105,38 +105,38 @@ fn dump(history: &History, limit: f64) -> Result<String, String> {
     let mut events: Vec<(u32, String)> = Vec::new();
     let mut appends = false;
     for (id, operation) in history.operations.iter().enumerate() {
-        let (verb, one, two) = match operation.input {
+        let (opcode, operand, cas_value) = match operation.input {
             Input::Get if operation.output == Output::Unknown => continue,
             _ if operation.output == Output::Failed => continue,
             Input::Get => ('g', ABSENT, ABSENT),
-            Input::Put(word) => ('p', word, ABSENT),
-            Input::Append(word) => ('a', word, ABSENT),
+            Input::Put(symbol) => ('p', symbol, ABSENT),
+            Input::Append(symbol) => ('a', symbol, ABSENT),
             Input::Delete => ('d', ABSENT, ABSENT),
-            Input::Cas(from, to) => ('c', from, to),
-            Input::PutAt(..) | Input::Transaction(_) | Input::Batch(..) => {
+            Input::Cas { expected: from, new: to } => ('c', from, to),
+            Input::PutIfVersion { .. } | Input::Transaction(_) | Input::Batch { .. } => {
                 return Err("the Porcupine driver supports only single-key operations".to_owned());
             }
         };
-        appends |= verb == 'a';
-        let (kind, word) = match operation.output {
+        appends |= opcode == 'a';
+        let (kind, symbol) = match operation.output {
             Output::Done => ('d', ABSENT),
-            Output::Found(word) | Output::FoundAt(_, word) => ('f', word),
+            Output::Found(symbol) | Output::FoundVersioned { value: symbol, .. } => ('f', symbol),
             Output::Mismatch => ('n', ABSENT),
             Output::Unknown | Output::Failed => ('u', ABSENT),
         };
         let Symbol(key) = operation.key;
-        let call = format!("call {id} {key} {verb} {} {}\n", one.0, two.0);
+        let call = format!("call {id} {key} {opcode} {} {}\n", operand.0, cas_value.0);
         events.push((operation.call_time, call));
-        events.push((operation.return_time, format!("back {id} {kind} {}\n", word.0)));
+        events.push((operation.return_time, format!("back {id} {kind} {}\n", symbol.0)));
     }
     // Timestamps are unique except for pending returns.
-    events.sort_by_key(|(moment, _)| (*moment == OPEN, *moment));
-    let (symbol_count, start) = (history.symbols.len() as u32, history.initial_value.0);
+    events.sort_by_key(|(time, _)| (*time == OPEN, *time));
+    let (symbol_count, initial_value) = (history.symbols.len() as u32, history.initial_value.0);
     let (count, appends) = (events.len(), u8::from(appends));
     let limit = (limit * 1e3) as u64;
-    let mut text = format!("history {limit} {symbol_count} {count} {start} {appends}\n");
-    for word in (0..symbol_count).map(Symbol) {
-        for byte in history.symbols.text(word).bytes() {
+    let mut text = format!("history {limit} {symbol_count} {count} {initial_value} {appends}\n");
+    for symbol in (0..symbol_count).map(Symbol) {
+        for byte in history.symbols.text(symbol).bytes() {
             let _ = write!(text, "{byte:02x}");
         }
         text.push('\n');

@@ -24,11 +24,11 @@ use crate::measure::{rate, report_target};
 
 const PROPOSALS: usize = 100_000;
 const ROUNDS: usize = 7;
-const BYTES: usize = 16;
+const ENTRY_BYTES: usize = 16;
 /// Events per round of the session benchmark.
 const SESSION_EVENTS: u32 = 500_000;
 
-fn now() -> std::time::Duration {
+fn cpu_time() -> std::time::Duration {
     let spent = clock_gettime(ClockId::ProcessCPUTime);
     std::time::Duration::new(spent.tv_sec as u64, spent.tv_nsec as u32)
 }
@@ -75,17 +75,17 @@ impl RaftRsCluster {
         *committed += entries.iter().filter(|entry| !entry.data.is_empty()).count();
     }
 
-    fn pump(&mut self) -> Result<(), raft::Error> {
+    fn run_until_idle(&mut self) -> Result<(), raft::Error> {
         loop {
             let mut idle = true;
-            for (at, node) in self.nodes.iter_mut().enumerate() {
+            for (index, node) in self.nodes.iter_mut().enumerate() {
                 if !node.has_ready() {
                     continue;
                 }
                 idle = false;
                 let mut ready = node.ready();
                 self.queue.extend(ready.take_messages());
-                Self::count(&mut self.committed[at], &ready.take_committed_entries());
+                Self::count(&mut self.committed[index], &ready.take_committed_entries());
                 let store = node.raft.raft_log.store.clone();
                 if !ready.entries().is_empty() {
                     store.wl().append(ready.entries())?;
@@ -96,7 +96,7 @@ impl RaftRsCluster {
                 self.queue.extend(ready.take_persisted_messages());
                 let mut light = node.advance(ready);
                 self.queue.extend(light.take_messages());
-                Self::count(&mut self.committed[at], &light.take_committed_entries());
+                Self::count(&mut self.committed[index], &light.take_committed_entries());
                 node.advance_apply();
             }
             while let Some(message) = self.queue.pop_front() {
@@ -113,9 +113,9 @@ impl RaftRsCluster {
     fn run(batch: usize) -> Result<Cost, raft::Error> {
         let mut cluster = Self::new(batch > 1)?;
         cluster.nodes[0].campaign()?;
-        cluster.pump()?;
+        cluster.run_until_idle()?;
         cluster.messages = 0;
-        let started = now();
+        let started = cpu_time();
         let mut done = 0;
         while done < PROPOSALS {
             let batch_len = batch.min(PROPOSALS - done);
@@ -123,17 +123,23 @@ impl RaftRsCluster {
                 cluster.nodes[0].propose(vec![], data(done + number))?;
             }
             done += batch_len;
-            cluster.pump()?;
-            assert_eq!(cluster.committed[0], done, "the raft-rs leader should have committed the batch");
+            cluster.run_until_idle()?;
+            assert_eq!(
+                cluster.committed[0], done,
+                "the raft-rs leader should have committed the batch"
+            );
         }
-        let time = now() - started;
-        assert_eq!(cluster.committed, [PROPOSALS; 3], "every raft-rs node should have committed all entries");
+        let time = cpu_time() - started;
+        assert_eq!(
+            cluster.committed, [PROPOSALS; 3],
+            "every raft-rs node should have committed all entries"
+        );
         Ok(Cost { time, messages: cluster.messages })
     }
 }
 
 fn data(number: usize) -> Vec<u8> {
-    let mut data = vec![0; BYTES];
+    let mut data = vec![0; ENTRY_BYTES];
     data[..8].copy_from_slice(&(number as u64 + 1).to_le_bytes());
     data
 }
@@ -191,10 +197,10 @@ impl ShardlabCluster {
         Self { nodes, committed: [0; 3], queue: VecDeque::new(), effects, messages: 0 }
     }
 
-    fn with_node(&mut self, at: usize, act: impl FnOnce(&mut Node, &mut Context<'_, Node>)) {
+    fn with_node(&mut self, index: usize, act: impl FnOnce(&mut Node, &mut Context<'_, Node>)) {
         let mut effects = std::mem::take(&mut self.effects);
-        let (node, durable, rng) = &mut self.nodes[at];
-        let id = NodeId(at as u32);
+        let (node, durable, rng) = &mut self.nodes[index];
+        let id = NodeId(index as u32);
         act(node, &mut Context::new(id, Time(0), rng, &mut effects));
         // Writes are durable immediately, so their completion timers fire at once.
         let mut first = 0;
@@ -218,12 +224,12 @@ impl ShardlabCluster {
             }
         }
         while let Some((_, entry)) = node.next_committed() {
-            self.committed[at] += usize::from(matches!(entry.data, ours::EntryData::Command(_)));
+            self.committed[index] += usize::from(matches!(entry.data, ours::EntryData::Command(_)));
         }
         self.effects = effects;
     }
 
-    fn pump(&mut self) {
+    fn run_until_idle(&mut self) {
         while let Some((from, to, message)) = self.queue.pop_front() {
             self.messages += 1;
             self.with_node(to.index(), |node, ctx| node.receive(from, &message, ctx));
@@ -233,20 +239,23 @@ impl ShardlabCluster {
     fn run(batch: usize) -> Cost {
         let mut cluster = Self::new();
         cluster.with_node(0, |node, ctx| node.campaign(ctx));
-        cluster.pump();
+        cluster.run_until_idle();
         cluster.messages = 0;
-        let started = now();
+        let started = cpu_time();
         let mut done = 0;
         while done < PROPOSALS {
             let batch_len = batch.min(PROPOSALS - done);
             let commands = (done..done + batch_len).map(data).collect();
             cluster.with_node(0, |node, ctx| assert!(node.propose(commands, ctx).is_ok()));
             done += batch_len;
-            cluster.pump();
+            cluster.run_until_idle();
             assert_eq!(cluster.committed[0], done, "the leader should have committed the batch");
         }
-        let time = now() - started;
-        assert_eq!(cluster.committed, [PROPOSALS; 3], "every node should have committed all entries");
+        let time = cpu_time() - started;
+        assert_eq!(
+            cluster.committed, [PROPOSALS; 3],
+            "every node should have committed all entries"
+        );
         Cost { time, messages: cluster.messages }
     }
 }
@@ -256,13 +265,13 @@ impl ShardlabCluster {
 /// Best and median nanoseconds per proposal.
 fn nanos(costs: &mut [Cost]) -> (f64, f64) {
     costs.sort_by_key(|cost| cost.time);
-    let each = |cost: &Cost| cost.time.as_nanos() as f64 / PROPOSALS as f64;
-    (each(&costs[0]), each(&costs[costs.len() / 2]))
+    let per_proposal = |cost: &Cost| cost.time.as_nanos() as f64 / PROPOSALS as f64;
+    (per_proposal(&costs[0]), per_proposal(&costs[costs.len() / 2]))
 }
 
 /// Simulates five nodes with network, disks and tracing, at one proposal per 200 µs. Returns the
 /// number of events.
-fn cluster(proposals: u64) -> u64 {
+fn simulate_cluster(proposals: u64) -> u64 {
     let mut world: World<Node> = World::new(7, LinkProfile::default());
     let members = ours::Membership::from_voters((0..5).map(NodeId)).into();
     let config: Rc<_> = ours::Config { members, ..ours::Config::default() }.into();
@@ -285,9 +294,9 @@ fn cluster(proposals: u64) -> u64 {
         world.advance_to(until);
     };
     run(&mut world, Duration::seconds(1));
-    let leads =
+    let is_leader =
         |node: &NodeId| world.machine(*node).is_some_and(|m| m.role() == ours::Role::Leader);
-    let Some(leader) = (0..5).map(NodeId).find(leads) else { return 0 };
+    let Some(leader) = (0..5).map(NodeId).find(is_leader) else { return 0 };
     let mut events = Vec::new();
     for number in 0..proposals {
         let command = data(number as usize);
@@ -297,45 +306,50 @@ fn cluster(proposals: u64) -> u64 {
     }
     run(&mut world, Duration::seconds(1));
     let all = (0..5).map(NodeId).filter_map(|node| world.machine(node));
-    assert!(all.into_iter().all(|node| node.applied().0 > proposals), "every node should have applied all entries");
+    assert!(
+        all.into_iter().all(|node| node.applied().0 > proposals),
+        "every node should have applied all entries"
+    );
     u64::from(world.seq())
 }
 
 pub(crate) fn raft() -> bool {
-    println!(
-        "raft: three nodes in memory, 16-byte entries, 100,000 proposals, vs raft-rs 0.7.0"
-    );
+    println!("raft: three nodes in memory, 16-byte entries, 100,000 proposals, vs raft-rs 0.7.0");
     let mut passed = true;
     for (batch, max_ratio, max_messages) in [(1, 0.5, 8.0), (64, 0.7, 0.125)] {
-        let (mut theirs, mut own) = (Vec::new(), Vec::new());
+        let (mut peer_costs, mut our_costs) = (Vec::new(), Vec::new());
         for _ in 0..ROUNDS {
             match RaftRsCluster::run(batch) {
-                Ok(cost) => theirs.push(cost),
-                Err(problem) => {
-                    eprintln!("raft-rs: {problem}");
+                Ok(cost) => peer_costs.push(cost),
+                Err(error) => {
+                    eprintln!("raft-rs: {error}");
                     return false;
                 }
             }
-            own.push(ShardlabCluster::run(batch));
+            our_costs.push(ShardlabCluster::run(batch));
         }
-        let (a, b) = (nanos(&mut own), nanos(&mut theirs));
-        let ratio = a.0 / b.0;
+        let (our_nanos, peer_nanos) = (nanos(&mut our_costs), nanos(&mut peer_costs));
+        let ratio = our_nanos.0 / peer_nanos.0;
         let target = format!(
             "at most {max_ratio}: best {:.0} ns per proposal against {:.0}, median {:.0} against {:.0}",
-            a.0, b.0, a.1, b.1
+            our_nanos.0, peer_nanos.0, our_nanos.1, peer_nanos.1
         );
         let name = format!("  {batch} at a time, CPU against raft-rs");
         passed &= report_target(&name, &format!("{ratio:.2}"), &target, ratio <= max_ratio);
-        let each = own[0].messages as f64 / PROPOSALS as f64;
-        let peer = theirs[0].messages as f64 / PROPOSALS as f64;
+        let per_proposal = our_costs[0].messages as f64 / PROPOSALS as f64;
+        let peer = peer_costs[0].messages as f64 / PROPOSALS as f64;
         let target = format!("at most {max_messages}; raft-rs {peer:.4}");
         let name = format!("  {batch} at a time, messages per proposal");
         // The last batch is partial.
         let slack = 8.0 / PROPOSALS as f64;
-        passed &=
-            report_target(&name, &format!("{each:.4}"), &target, each <= max_messages + slack);
+        passed &= report_target(
+            &name,
+            &format!("{per_proposal:.4}"),
+            &target,
+            per_proposal <= max_messages + slack,
+        );
     }
-    let rate = rate(|| cluster(20_000));
+    let rate = rate(|| simulate_cluster(20_000));
     let measured = format!("{:.2} M events/s", rate / 1e6);
     let target = "1 M/s at least, with network, disk and trace";
     passed &= report_target("  a simulated cluster of five nodes", &measured, target, rate >= 1e6);

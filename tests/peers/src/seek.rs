@@ -19,9 +19,9 @@ pub(crate) fn seek() -> bool {
     let mut session = run_events(LABS, RING_SCENARIO, EVENTS);
     let memory = resident_mb() - before;
     println!("seek: {} events, ring of 8 nodes with 3 replicas", session.event_count());
-    let quick = measure_seeks(&mut session);
+    let seeks_passed = measure_seeks(&mut session);
     let target = format!("{MEMORY_MB_MAX} MB at most");
-    quick
+    seeks_passed
         & report_target(
             "  total memory",
             &format!("{memory:.0} MB"),
@@ -32,13 +32,13 @@ pub(crate) fn seek() -> bool {
 
 /// Seeks to random times and returns whether all met the target.
 pub(crate) fn measure_seeks(session: &mut Session) -> bool {
-    let front = session.frontier_time();
+    let frontier = session.frontier_time();
     let mut rng = Rng::derive(7, 7);
     let mut times_ms: Vec<f64> = Vec::new();
     for _ in 0..SEEKS {
-        let goal = Time(rng.below(front.0));
+        let seek_time = Time(rng.below(frontier.0));
         let started = Instant::now();
-        session.seek(goal);
+        session.seek(seek_time);
         times_ms.push(started.elapsed().as_secs_f64() * 1e3);
     }
     times_ms.sort_by(f64::total_cmp);

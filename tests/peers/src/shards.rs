@@ -8,7 +8,7 @@ use crate::measure::rate;
 use crate::seek::measure_seeks;
 
 /// Traffic is sized so that one minute fits the event limit.
-const STORE: &str = "\
+const SCENARIO: &str = "\
 seed 1
 network latency 1ms..3ms
 shards 3 machines, 100 groups, 1000 shards
@@ -19,21 +19,21 @@ end 60s
 ";
 
 pub(crate) fn shards() -> bool {
-    let mut session = run_events(LABS, STORE, u32::MAX);
+    let mut session = run_events(LABS, SCENARIO, u32::MAX);
     assert_eq!(session.frontier_time(), session.end(), "the run should not be truncated");
     let events = session.event_count();
     println!(
         "shards: a minute of 100 groups and 1,000 shards on three machines, 50 clients, {events} events"
     );
-    let is_quick = measure_seeks(&mut session);
+    let seeks_passed = measure_seeks(&mut session);
     drop(session);
-    let with_checkpoints = rate(|| u64::from(run_events(LABS, STORE, u32::MAX).event_count()));
+    let with_checkpoints = rate(|| u64::from(run_events(LABS, SCENARIO, u32::MAX).event_count()));
     let without_checkpoints = rate(|| {
-        let mut session = Session::open(LABS, STORE);
+        let mut session = Session::open(LABS, SCENARIO);
         session.run_to_end();
         u64::from(session.event_count())
     });
     println!("  with checkpoints (page)     {:.2} M events/s", with_checkpoints / 1e6);
     println!("  without checkpoints (CLI)   {:.2} M events/s", without_checkpoints / 1e6);
-    is_quick
+    seeks_passed
 }

@@ -40,8 +40,14 @@ pub(crate) fn median(times: &[f64]) -> f64 {
 }
 
 /// Median of the per-round ratios.
-fn ratio(one: &[f64], other: &[f64]) -> f64 {
-    median(&one.iter().zip(other).map(|(one, other)| one / other).collect::<Vec<_>>())
+fn ratio(numerator: &[f64], denominator: &[f64]) -> f64 {
+    median(
+        &numerator
+            .iter()
+            .zip(denominator)
+            .map(|(numerator, denominator)| numerator / denominator)
+            .collect::<Vec<_>>(),
+    )
 }
 
 /// Returns the result rows, formatted for comparison.
@@ -51,11 +57,12 @@ fn query_sqlite(sqlite: &Connection, query: &str) -> Vec<String> {
     let mut rows = statement.query([]).expect("query failed");
     let mut all = Vec::new();
     while let Some(row) = rows.next().expect("row access failed") {
-        let cells = (0..width).map(|at| match row.get_ref(at).expect("column index out of range") {
-            rusqlite::types::ValueRef::Integer(number) => number.to_string(),
-            rusqlite::types::ValueRef::Real(number) => format!("{number:.3}"),
-            other => other.as_str().unwrap_or_default().to_owned(),
-        });
+        let cells =
+            (0..width).map(|index| match row.get_ref(index).expect("column index out of range") {
+                rusqlite::types::ValueRef::Integer(number) => number.to_string(),
+                rusqlite::types::ValueRef::Real(number) => format!("{number:.3}"),
+                other => other.as_str().unwrap_or_default().to_owned(),
+            });
         all.push(cells.collect::<Vec<_>>().join(" "));
     }
     all
@@ -71,14 +78,16 @@ fn query_shardlab(cluster: &mut Cluster, query: &str) -> Vec<String> {
 }
 
 /// Copies the cluster's tables into SQLite and DuckDB.
-fn fill(from: &mut Cluster, sqlite: &Connection, duck: &mut Option<DuckDb>) {
+fn copy_tables(from: &mut Cluster, sqlite: &Connection, duck: &mut Option<DuckDb>) {
     sqlite.execute_batch(&format!("{TABLES} begin")).expect("failed to create tables");
     duck.iter_mut().for_each(|duck| _ = duck.query(TABLES));
     for table in ["users", "orders"] {
-        let rows = from.run(&format!("select * from {table}")).expect("query failed").remove(0).rows;
-        let marks = vec!["?"; rows[0].len()].join(", ");
-        let mut insert =
-            sqlite.prepare(&format!("insert into {table} values ({marks})")).expect("failed to prepare the statement");
+        let rows =
+            from.run(&format!("select * from {table}")).expect("query failed").remove(0).rows;
+        let placeholders = vec!["?"; rows[0].len()].join(", ");
+        let mut insert = sqlite
+            .prepare(&format!("insert into {table} values ({placeholders})"))
+            .expect("failed to prepare the statement");
         for row in &rows {
             let values = row.iter().map(|value| match value {
                 Value::Integer(number) => rusqlite::types::Value::Integer(*number),
@@ -96,14 +105,16 @@ fn fill(from: &mut Cluster, sqlite: &Connection, duck: &mut Option<DuckDb>) {
             );
         }
     }
-    sqlite.execute_batch("commit; create index orders_user on orders (user_id)").expect("failed to create the index");
+    sqlite
+        .execute_batch("commit; create index orders_user on orders (user_id)")
+        .expect("failed to create the index");
 }
 
 /// Native baseline for wasm: geometric mean of each query's best milliseconds on one shard.
-pub(crate) fn time() -> f64 {
+pub(crate) fn mean_query_ms() -> f64 {
     let (mut orders, mut min) = (OrdersBenchmark::new(1), [f64::MAX; 4]);
-    for at in 0..60 {
-        min[at % 4] = min[at % 4].min(time_ms(|| assert!(orders.run_query(at % 4))).0);
+    for index in 0..60 {
+        min[index % 4] = min[index % 4].min(time_ms(|| assert!(orders.run_query(index % 4))).0);
     }
     min.iter().product::<f64>().powf(0.25)
 }
@@ -111,8 +122,9 @@ pub(crate) fn time() -> f64 {
 pub(crate) fn sql() -> bool {
     let (OrdersBenchmark(mut single), OrdersBenchmark(mut sharded)) =
         (OrdersBenchmark::new(1), OrdersBenchmark::new(8));
-    let (sqlite, mut duck) = (Connection::open_in_memory().expect("failed to open SQLite"), DuckDb::new());
-    fill(&mut single, &sqlite, &mut duck);
+    let (sqlite, mut duck) =
+        (Connection::open_in_memory().expect("failed to open SQLite"), DuckDb::new());
+    copy_tables(&mut single, &sqlite, &mut duck);
     println!("SQL vs SQLite {}, single-thread CPU time", rusqlite::version());
     let mut passed = true;
     let mut compare = |label: &str, ours: &[f64], peer: &[f64], max: f64| {
@@ -122,64 +134,82 @@ pub(crate) fn sql() -> bool {
             report_target(&format!("  {label}"), &format!("{ratio:.2}x"), &expected, ratio <= max);
     };
     for (label, query) in QUERIES {
-        let [mut lites, mut ones, mut eights, mut ducks] = [const { Vec::new() }; 4];
+        let [mut sqlite_ms, mut single_ms, mut sharded_ms, mut duckdb_ms] =
+            [const { Vec::new() }; 4];
         for _ in 0..=ROUNDS {
             let (time, mut expected) = time_ms(|| query_sqlite(&sqlite, query));
-            lites.push(time);
+            sqlite_ms.push(time);
             expected.sort_unstable();
-            for (cluster, times) in [(&mut single, &mut ones), (&mut sharded, &mut eights)] {
+            for (cluster, times) in [(&mut single, &mut single_ms), (&mut sharded, &mut sharded_ms)]
+            {
                 let (time, mut rows) = time_ms(|| query_shardlab(cluster, query));
                 times.push(time);
                 rows.sort_unstable();
                 assert!(rows == expected, "{query}: the answers differ");
             }
-            ducks.extend(duck.as_mut().map(|duck| duck.query(query).0));
+            duckdb_ms.extend(duck.as_mut().map(|duck| duck.query(query).0));
         }
-        println!("{label}: {:.1} ms", median(&ones));
-        compare("one shard vs SQLite", &ones, &lites, 0.10);
+        println!("{label}: {:.1} ms", median(&single_ms));
+        compare("one shard vs SQLite", &single_ms, &sqlite_ms, 0.10);
         if duck.is_some() {
-            compare("one shard vs DuckDB", &ones, &ducks, 1.0);
+            compare("one shard vs DuckDB", &single_ms, &duckdb_ms, 1.0);
         }
-        compare("eight shards vs one", &eights, &ones, 1.2);
+        compare("eight shards vs one", &sharded_ms, &single_ms, 1.2);
     }
     for (label, column, max) in [("by key", "id", 1.5), ("by an index", "user_id", 1.0)] {
-        let numbers = || (0..LOOKUPS).map(|at| 1 + at * 7_919 % USERS);
+        let keys = || (0..LOOKUPS).map(|index| 1 + index * 7_919 % USERS);
         let text = format!("select * from orders where {column} = $1");
-        let texts: Vec<String> = numbers().map(|it| text.replace("$1", &it.to_string())).collect();
-        let (mut bound, prepared) =
-            (sqlite.prepare(&text).expect("failed to prepare the query"), single.prepare(&text).expect("failed to prepare the query"));
+        let literal_queries: Vec<String> =
+            keys().map(|it| text.replace("$1", &it.to_string())).collect();
+        let (mut sqlite_prepared, prepared) = (
+            sqlite.prepare(&text).expect("failed to prepare the query"),
+            single.prepare(&text).expect("failed to prepare the query"),
+        );
         let read = |mut rows: rusqlite::Rows<'_>| {
             let mut count = 0;
             while let Some(row) = rows.next().expect("row access failed") {
-                count += (0..6).filter(|at| row.get_ref(*at).is_ok()).count() / 6;
+                count += (0..6).filter(|index| row.get_ref(*index).is_ok()).count() / 6;
             }
             count
         };
         let mut times = [const { Vec::new() }; 4];
         for _ in 0..=ROUNDS {
             let all: [(f64, usize); 4] = [
-                time_ms(|| numbers().map(|it| read(bound.query([it]).expect("query failed"))).sum()),
                 time_ms(|| {
-                    numbers().map(|it| single.execute(&prepared, it).expect("query failed").len()).sum()
+                    keys().map(|it| read(sqlite_prepared.query([it]).expect("query failed"))).sum()
                 }),
                 time_ms(|| {
-                    texts
+                    keys()
+                        .map(|it| single.execute(&prepared, it).expect("query failed").len())
+                        .sum()
+                }),
+                time_ms(|| {
+                    literal_queries
                         .iter()
                         .map(|it| {
-                            read(sqlite.prepare(it).expect("failed to prepare the query").query([]).expect("query failed"))
+                            read(
+                                sqlite
+                                    .prepare(it)
+                                    .expect("failed to prepare the query")
+                                    .query([])
+                                    .expect("query failed"),
+                            )
                         })
                         .sum()
                 }),
                 time_ms(|| {
-                    texts.iter().map(|it| single.run(it).expect("query failed")[0].rows.len()).sum()
+                    literal_queries
+                        .iter()
+                        .map(|it| single.run(it).expect("query failed")[0].rows.len())
+                        .sum()
                 }),
             ];
             assert!(all.iter().all(|it| it.1 == all[0].1), "{label}: {all:?}");
             times.iter_mut().zip(all).for_each(|(all, (it, _))| all.push(it));
         }
-        let as_texts = ratio(&times[3], &times[2]);
+        let unprepared_ratio = ratio(&times[3], &times[2]);
         println!(
-            "{LOOKUPS} lookups {label}: {:.1} ms; unprepared {as_texts:.2}x of SQLite's",
+            "{LOOKUPS} lookups {label}: {:.1} ms; unprepared {unprepared_ratio:.2}x of SQLite's",
             median(&times[1])
         );
         compare("prepared, vs SQLite", &times[1], &times[0], max);

@@ -22,8 +22,10 @@ pub(crate) fn tpch() -> bool {
     let mut load = |table: &str, rows: &mut dyn Iterator<Item = Box<dyn Display + '_>>| {
         let rows: Vec<String> = rows.map(|row| format!("{row}\n")).collect();
         duck.load(table, &rows.concat());
-        for some in rows.chunks(50_000) {
-            cluster.run(&format!("copy {table} from csv $${}$$", some.concat())).expect("query failed");
+        for chunk in rows.chunks(50_000) {
+            cluster
+                .run(&format!("copy {table} from csv $${}$$", chunk.concat()))
+                .expect("query failed");
         }
     };
     macro_rules! load {
@@ -39,25 +41,25 @@ pub(crate) fn tpch() -> bool {
         "orders" OrderGenerator OrderCsv, "lineitem" LineItemGenerator LineItemCsv
     );
     println!("TPC-H SF 0.1 vs DuckDB {}, single-thread CPU time", duck.version);
-    let mut logs = Vec::new();
+    let mut log_ratios = Vec::new();
     for query in QUERIES.split_terminator(";\n") {
         let (mut ours, mut theirs) = (Vec::new(), Vec::new());
         for _ in 0..=ROUNDS {
             let (time, rows) = time_ms(|| cluster.run(query).expect("query failed")[0].rows.len());
-            let (other, wanted) = duck.query(query);
-            assert_eq!(rows, wanted, "{query}");
+            let (duckdb_ms, expected_rows) = duck.query(query);
+            assert_eq!(rows, expected_rows, "{query}");
             ours.push(time);
-            theirs.push(other);
+            theirs.push(duckdb_ms);
         }
         let (ours, theirs) = (median(&ours), median(&theirs));
-        logs.push((ours / theirs).ln());
+        log_ratios.push((ours / theirs).ln());
         println!(
             "  Q{:<2} {ours:>7.1} ms   DuckDB {theirs:>7.1} ms   {:>5.2}x",
-            logs.len(),
+            log_ratios.len(),
             ours / theirs
         );
     }
-    let mean = (logs.iter().sum::<f64>() / logs.len() as f64).exp();
+    let mean = (log_ratios.iter().sum::<f64>() / log_ratios.len() as f64).exp();
     report_target(
         "TPC-H vs DuckDB, geometric mean",
         &format!("{mean:.2}x"),

@@ -23,9 +23,9 @@ use crate::measure::report_target;
 
 const ROUNDS: usize = 9;
 /// Rounds for tight targets: a 10% difference between 10 ms runs needs many samples.
-const CLOSE_ROUNDS: usize = 201;
+const TIGHT_TARGET_ROUNDS: usize = 201;
 const ROWS: i64 = 100_000;
-const STATEMENTS: u64 = 10;
+const STATEMENTS_PER_TXN: u64 = 10;
 const TRANSACTIONS: u64 = 10_000;
 const SIBENCH_ROWS: i64 = 100;
 const INTERLEAVED_TXNS: u64 = 20_000;
@@ -36,9 +36,9 @@ const CHECKED_TXNS: u32 = 100_000;
 const ACCESSES_PER_TXN: u32 = 4;
 
 pub(crate) fn txn() -> bool {
-    println!("txn: {ROWS} rows in memory; {STATEMENTS} statements in each transaction");
+    println!("txn: {ROWS} rows in memory; {STATEMENTS_PER_TXN} statements in each transaction");
     let mut passed = true;
-    for (label, max, engine, map) in [
+    for (label, max_ratio, subject, baseline) in [
         ("reads of a row vs a BTreeMap", 2.5, reads as fn() -> f64, map_reads as fn() -> f64),
         ("writes of a row vs a BTreeMap", 2.5, writes, map_writes),
         ("scans of 100 rows vs a BTreeMap", 2.0, scans, map_scans),
@@ -56,15 +56,25 @@ pub(crate) fn txn() -> bool {
             || bank(IsolationLevel::RepeatableRead),
         ),
     ] {
-        let rounds = if max < 1.5 { CLOSE_ROUNDS } else { ROUNDS };
-        let ratio = median((0..rounds).map(|_| engine() / map()).collect());
-        passed &=
-            report_target(label, &format!("{ratio:.3}"), &format!("at most {max}"), ratio <= max);
+        let rounds = if max_ratio < 1.5 { TIGHT_TARGET_ROUNDS } else { ROUNDS };
+        let ratio = median((0..rounds).map(|_| subject() / baseline()).collect());
+        passed &= report_target(
+            label,
+            &format!("{ratio:.3}"),
+            &format!("at most {max_ratio}"),
+            ratio <= max_ratio,
+        );
     }
-    let (few, many) = (time_checker(CHECKED_TXNS / 10), time_checker(CHECKED_TXNS));
+    let (small_seconds, large_seconds) =
+        (time_checker(CHECKED_TXNS / 10), time_checker(CHECKED_TXNS));
     let label = format!("checking {CHECKED_TXNS} transactions of {ACCESSES_PER_TXN} accesses");
-    passed &= report_target(&label, &format!("{many:.2} s"), "at most 2 s", many <= 2.0);
-    let growth = many / few;
+    passed &= report_target(
+        &label,
+        &format!("{large_seconds:.2} s"),
+        "at most 2 s",
+        large_seconds <= 2.0,
+    );
+    let growth = large_seconds / small_seconds;
     passed
         & report_target(
             "growth",
@@ -80,12 +90,12 @@ fn median(mut ratios: Vec<f64>) -> f64 {
 }
 
 /// CPU seconds of `work`, excluding setup and drop.
-fn timed<T>(mut on: T, work: impl FnOnce(&mut T)) -> f64 {
+fn timed<T>(mut state: T, work: impl FnOnce(&mut T)) -> f64 {
     let started = thread_cpu_seconds();
-    work(&mut on);
-    let took = thread_cpu_seconds() - started;
-    drop(black_box(on));
-    took
+    work(&mut state);
+    let elapsed = thread_cpu_seconds() - started;
+    drop(black_box(state));
+    elapsed
 }
 
 fn table() -> Engine {
@@ -101,10 +111,10 @@ fn run(engine: &mut Engine, transactions: u64, mut next: impl FnMut(&mut Rng) ->
     let mut rng = Rng::derive(15, 60);
     for number in 0..transactions {
         let id = engine.begin(IsolationLevel::RepeatableRead);
-        for _ in 0..STATEMENTS {
-            let step = engine.execute(id, next(&mut rng));
-            assert!(matches!(step, StatementStatus::Done(_)), "{step:?}");
-            black_box(step);
+        for _ in 0..STATEMENTS_PER_TXN {
+            let status = engine.execute(id, next(&mut rng));
+            assert!(matches!(status, StatementStatus::Done(_)), "{status:?}");
+            black_box(status);
         }
         engine.commit(id);
         if number % 1_000 == 999 {
@@ -126,7 +136,7 @@ fn reads() -> f64 {
 fn map_reads() -> f64 {
     let mut rng = Rng::derive(15, 60);
     timed(map(), |map| {
-        for _ in 0..TRANSACTIONS * STATEMENTS {
+        for _ in 0..TRANSACTIONS * STATEMENTS_PER_TXN {
             black_box(map.get(&random_key(&mut rng)));
         }
     })
@@ -143,7 +153,7 @@ fn writes() -> f64 {
 fn map_writes() -> f64 {
     let mut rng = Rng::derive(15, 60);
     timed(map(), |map| {
-        for _ in 0..TRANSACTIONS * STATEMENTS {
+        for _ in 0..TRANSACTIONS * STATEMENTS_PER_TXN {
             let key = random_key(&mut rng);
             let value = map.get(&key).copied().unwrap_or_default();
             map.insert(key, value + 1);
@@ -154,14 +164,16 @@ fn map_writes() -> f64 {
 /// Range reads of 100 rows from a random key.
 fn ranges() -> f64 {
     timed(table(), |engine| {
-        run(engine, TRANSACTIONS / 10, |rng| Statement::Read(Filter::Range(random_key(rng), 100)));
+        run(engine, TRANSACTIONS / 10, |rng| {
+            Statement::Read(Filter::Range { first: random_key(rng), count: 100 })
+        });
     })
 }
 
 fn map_ranges() -> f64 {
     let mut rng = Rng::derive(15, 60);
     timed(map(), |map| {
-        for _ in 0..TRANSACTIONS / 10 * STATEMENTS {
+        for _ in 0..TRANSACTIONS / 10 * STATEMENTS_PER_TXN {
             let (first, mut rows) = (random_key(&mut rng), Vec::with_capacity(100));
             rows.extend(map.range(first..first + 100).map(|(key, value)| (*key, *value)));
             black_box(rows);
@@ -179,7 +191,7 @@ fn scans() -> f64 {
 fn map_scans() -> f64 {
     let map: BTreeMap<i64, i64> = (0..100).map(|key| (key, key)).collect();
     timed(map, |map| {
-        for _ in 0..TRANSACTIONS / 10 * STATEMENTS {
+        for _ in 0..TRANSACTIONS / 10 * STATEMENTS_PER_TXN {
             black_box(map.iter().map(|(key, value)| (*key, *value)).collect::<Vec<_>>());
         }
     })
@@ -221,31 +233,32 @@ fn run_interleaved(
         open.resize_with(CONCURRENCY, || (engine.begin(level), Vec::new(), false));
         let (mut begun, mut aborted) = (0, 0_u32);
         while begun < INTERLEAVED_TXNS {
-            for at in 0..CONCURRENCY {
-                let (id, statements, waits) = &mut open[at];
-                if *waits {
+            for slot in 0..CONCURRENCY {
+                let (id, statements, is_blocked) = &mut open[slot];
+                if *is_blocked {
                     continue;
                 }
                 if let Some(statement) = statements.pop() {
-                    let step = engine.execute(*id, statement);
-                    *waits = matches!(step, StatementStatus::Blocked(_));
-                    if matches!(step, StatementStatus::Failed(_)) {
+                    let status = engine.execute(*id, statement);
+                    *is_blocked = matches!(status, StatementStatus::Blocked(_));
+                    if matches!(status, StatementStatus::Failed(_)) {
                         statements.clear();
                     }
                     continue;
                 }
                 aborted += u32::from(
-                    engine.commit(*id) != StatementStatus::Done(StatementOutput::Ended(true)),
+                    engine.commit(*id)
+                        != StatementStatus::Done(StatementOutput::Ended { committed: true }),
                 );
                 *id = engine.begin(level);
                 next(&mut rng, statements);
                 statements.reverse();
                 begun += 1;
-                while let Some((id, step)) = engine.resume_next() {
-                    let one = open.iter_mut().find(|(of, ..)| *of == id);
-                    let (_, statements, waits) = one.expect("a resumed transaction is open");
-                    *waits = matches!(step, StatementStatus::Blocked(_));
-                    if matches!(step, StatementStatus::Failed(_)) {
+                while let Some((id, status)) = engine.resume_next() {
+                    let entry = open.iter_mut().find(|(open_id, ..)| *open_id == id);
+                    let (_, statements, is_blocked) = entry.expect("a resumed transaction is open");
+                    *is_blocked = matches!(status, StatementStatus::Blocked(_));
+                    if matches!(status, StatementStatus::Failed(_)) {
                         statements.clear();
                     }
                 }
@@ -261,44 +274,44 @@ fn run_interleaved(
 /// Best of three rounds, in seconds.
 fn time_checker(count: u32) -> f64 {
     let (mut symbols, mut rng) = (SymbolTable::default(), Rng::derive(5, 6));
-    let (mut versions, mut looks, mut newest) = (Vec::new(), Vec::new(), BTreeMap::new());
+    let (mut versions, mut reads, mut newest) = (Vec::new(), Vec::new(), BTreeMap::new());
     let value = symbols.intern("1");
-    let fits = |_: Symbol, _: Symbol| true;
+    let matches_all = |_: Symbol, _: Symbol| true;
     let mut number = 0;
-    for by in 0..count {
+    for txn in 0..count {
         for _ in 0..ACCESSES_PER_TXN {
             let key = symbols.intern(&format!("k{}", rng.below(1_000)));
             if rng.bernoulli(500_000) {
                 number += 1;
-                versions.push(Version { writer: Some(by), key, number, value, is_retained: true });
+                versions.push(Version { writer: Some(txn), key, number, value, is_retained: true });
                 newest.insert(key, number);
             } else {
-                let seen = newest.get(&key).map(|number| (key, *number)).into_iter().collect();
-                looks.push(StatementRead {
-                    reader: by,
+                let visible = newest.get(&key).map(|number| (key, *number)).into_iter().collect();
+                reads.push(StatementRead {
+                    reader: txn,
                     keys: Some(vec![key]),
-                    predicate: fits,
-                    seen,
+                    predicate: matches_all,
+                    visible,
                 });
             }
         }
     }
-    let all = (0..count).map(|call| {
-        let (client, back, fate) = (ABSENT, OPEN, TxnOutcome::Committed);
+    let transactions = (0..count).map(|call| {
+        let (client, return_time, outcome) = (ABSENT, OPEN, TxnOutcome::Committed);
         Transaction {
             client,
             call_time: call,
-            return_time: back,
-            outcome: fate,
+            return_time: return_time,
+            outcome: outcome,
             accesses: Vec::new(),
             display_id: call + 1,
         }
     });
-    let history = TxnHistory { transactions: all.collect(), symbols };
+    let history = TxnHistory { transactions: transactions.collect(), symbols };
     let round = |_| {
         let started = thread_cpu_seconds();
-        let found = check_exact(&history, &versions, &looks);
-        assert!(found.anomalies.is_empty(), "{found:?}");
+        let report = check_exact(&history, &versions, &reads);
+        assert!(report.anomalies.is_empty(), "{report:?}");
         thread_cpu_seconds() - started
     };
     (0..3).map(round).fold(f64::MAX, f64::min)

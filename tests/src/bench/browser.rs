@@ -25,20 +25,20 @@ const PLACEMENT_ROUNDS: u64 = 3;
 pub(super) fn kernel(dist: &Path) -> Result<bool, String> {
     let native = native("kernel-rate")?;
     let rate = rate(dist, "bench_kernel", &[5.into(), EVENTS.into()])?;
-    let share = rate / native;
+    let ratio = rate / native;
     let measured = format!("{:.2} M events/s", rate / 1e6);
-    let target = format!("0.65 of native at least; it is {share:.2} of {:.2} M/s", native / 1e6);
-    Ok(report_target("  5 nodes, wasm in Chromium", &measured, &target, share >= 0.65))
+    let target = format!("0.65 of native at least; it is {ratio:.2} of {:.2} M/s", native / 1e6);
+    Ok(report_target("  5 nodes, wasm in Chromium", &measured, &target, ratio >= 0.65))
 }
 
 /// Measures a full Raft session in wasm and natively.
 pub(super) fn raft_session(dist: &Path) -> Result<bool, String> {
     let native = native("session-rate")?;
     let rate = rate(dist, "bench_session", &[RAFT_SCENARIO.into(), SESSION_EVENTS.into()])?;
-    let (share, passed) = (rate / native, rate >= MIN_SESSION_RATE);
+    let (ratio, passed) = (rate / native, rate >= MIN_SESSION_RATE);
     let measured = format!("{:.2} M events/s", rate / 1e6);
     let target = format!(
-        "{:.1} M/s at least; it is {share:.2} of {:.2} M/s natively",
+        "{:.1} M/s at least; it is {ratio:.2} of {:.2} M/s natively",
         MIN_SESSION_RATE / 1e6,
         native / 1e6
     );
@@ -81,10 +81,10 @@ fn rate(dist: &Path, function: &str, arguments: &[Value]) -> Result<f64, String>
 pub(super) fn seek(dist: &Path) -> Result<bool, String> {
     let (_site, window) = release_page(dist)?;
     let mut rng = Rng::derive(7, 7);
-    let moments: Vec<f64> = (0..SEEKS).map(|_| rng.below(1_000_000) as f64 / 1e6).collect();
+    let seek_fractions: Vec<f64> = (0..SEEKS).map(|_| rng.below(1_000_000) as f64 / 1e6).collect();
     let script = "return [...window.wasmBindings.bench_seek(...arguments)];";
-    let result =
-        window.run_async(script, &[RING_SCENARIO.into(), SEEK_EVENTS.into(), json!(moments)])?;
+    let result = window
+        .run_async(script, &[RING_SCENARIO.into(), SEEK_EVENTS.into(), json!(seek_fractions)])?;
     let mut numbers = result.as_array().into_iter().flatten().filter_map(Value::as_f64);
     let (Some(events), Some(bytes)) = (numbers.next(), numbers.next()) else {
         return Err("bench_seek returned no measurements".to_owned());
@@ -97,23 +97,23 @@ pub(super) fn seek(dist: &Path) -> Result<bool, String> {
     println!("seek in Chromium: {events} events of the same ring");
     let target = format!("100 ms at most; the median is {median:.2} ms");
     let label = "  slowest of 200 random seeks";
-    let quick = report_target(label, &format!("{max:.2} ms"), &target, *max <= 100.0);
+    let latency_ok = report_target(label, &format!("{max:.2} ms"), &target, *max <= 100.0);
     let megabytes = bytes / 1e6;
     let measured = format!("{megabytes:.0} MB");
-    let small = report_target(
+    let memory_ok = report_target(
         "  all wasm memory of the page",
         &measured,
         "200 MB at most",
         megabytes <= 200.0,
     );
     // Wasm memory cannot shrink, so a second run must reuse the first run's memory.
-    let again =
-        window.run_async(script, &[RING_SCENARIO.into(), SEEK_EVENTS.into(), json!(moments)])?;
-    let more = (again[1].as_f64().unwrap_or(f64::NAN) - bytes) / 1e6;
+    let second_run = window
+        .run_async(script, &[RING_SCENARIO.into(), SEEK_EVENTS.into(), json!(seek_fractions)])?;
+    let growth_mb = (second_run[1].as_f64().unwrap_or(f64::NAN) - bytes) / 1e6;
     let label = "  memory growth on a second run";
-    Ok(quick
-        & small
-        & report_target(label, &format!("{more:.0} MB"), "20 MB at most", more <= 20.0))
+    Ok(latency_ok
+        & memory_ok
+        & report_target(label, &format!("{growth_mb:.0} MB"), "20 MB at most", growth_mb <= 20.0))
 }
 
 /// Starts a worker and defines `run`, which sends a request and collects the timed responses.
@@ -169,28 +169,24 @@ pub(super) fn placement(dist: &Path) -> Result<bool, String> {
     }
     text += "load 1000000 keys \"{tenant}:{n}\"\n";
     let (_site, window) = release_page(dist)?;
-    let found = window.run_async(
+    let result = window.run_async(
         &format!("{WORKER}{COMPARE_PLACEMENTS}"),
         &[text.into(), PLACEMENT_ROUNDS.into()],
     )?;
     let number = |value: &Value| value.as_f64().unwrap_or(f64::NAN);
     println!("bulk placement in a Chromium worker, including lookup timing");
-    println!(
-        "  {:<42} {:>13.1} ms",
-        "key generation and hashing",
-        number(&found["keys"])
-    );
-    for row in found["rows"].as_array().into_iter().flatten() {
+    println!("  {:<42} {:>13.1} ms", "key generation and hashing", number(&result["keys"]));
+    for row in result["rows"].as_array().into_iter().flatten() {
         let (strategy, moved) = (row[0].as_str().unwrap_or(""), row[2].as_str().unwrap_or(""));
         println!("  {strategy:<42} {:>13.1} ms   one more node moves {moved}", number(&row[1]));
     }
-    let all = number(&found["all"]);
-    let target = format!("2000 ms at most; {} worker messages", number(&found["messages"]));
+    let total_ms = number(&result["all"]);
+    let target = format!("2000 ms at most; {} worker messages", number(&result["messages"]));
     Ok(report_target(
         "  total, from request to response",
-        &format!("{all:.0} ms"),
+        &format!("{total_ms:.0} ms"),
         &target,
-        all <= 2_000.0,
+        total_ms <= 2_000.0,
     ))
 }
 
@@ -217,11 +213,17 @@ const CHECK_HISTORY: &str = "
 /// Checks 100,000 transactions in the worker.
 pub(super) fn isolation_checker(dist: &Path) -> Result<bool, String> {
     let (_site, window) = release_page(dist)?;
-    let found = window.run_async(&format!("{WORKER}{CHECK_HISTORY}"), &[100_000.into()])?;
-    let took = found["took"].as_f64().filter(|_| found["holds"] == true);
-    let took = took.ok_or_else(|| format!("unexpected result for a serial history: {found:.300}"))?;
+    let result = window.run_async(&format!("{WORKER}{CHECK_HISTORY}"), &[100_000.into()])?;
+    let elapsed_ms = result["took"].as_f64().filter(|_| result["holds"] == true);
+    let elapsed_ms = elapsed_ms
+        .ok_or_else(|| format!("unexpected result for a serial history: {result:.300}"))?;
     let label = "  parse and check 100,000 transactions";
-    Ok(report_target(label, &format!("{took:.0} ms"), "5000 ms at most", took <= 5_000.0))
+    Ok(report_target(
+        label,
+        &format!("{elapsed_ms:.0} ms"),
+        "5000 ms at most",
+        elapsed_ms <= 5_000.0,
+    ))
 }
 
 pub(super) fn release_page(dist: &Path) -> Result<(StaticServer, Window), String> {

@@ -17,7 +17,7 @@ const EXPECTED_COSTS: [(&str, [f64; 3]); 4] = [
 
 /// Metrics of sequential transfers that span `shards` shards. Times are in seconds.
 fn measure<const N: usize>(
-    world: &str,
+    environment: &str,
     options: &str,
     shards: u32,
     names: [&str; N],
@@ -28,7 +28,7 @@ fn measure<const N: usize>(
     let bank =
         format!("transfers {} shards, 32 accounts = 100000, 3 replicas, {options}", shards.max(2));
     let load = format!("every 250ms from 1s until 26s pay 60 from 1 to {to}\nend 27s");
-    let mut session = Session::open(LABS, &format!("{world}\n{bank}\n{load}\n"));
+    let mut session = Session::open(LABS, &format!("{environment}\n{bank}\n{load}\n"));
     session.run_to_end();
     let (metrics, mut values) = (session.final_metrics(), [0.0; N]);
     for (value, name) in values.iter_mut().zip(names) {
@@ -45,18 +45,20 @@ pub(super) fn commit() -> Result<bool, String> {
         let mut found = measure("network latency 10ms\ndisk sync 0ms", protocol, 5, names)?;
         found[0] = (found[0] * 100.0).round();
         let label = format!("{protocol}: delays, messages, rounds");
-        let shown = |all: [f64; 3]| all.map(|one| one.to_string()).join(", ");
-        passed &= report_target(&label, &shown(found), &shown(target), found == target);
+        let format_costs = |costs: [f64; 3]| costs.map(|cost| cost.to_string()).join(", ");
+        passed &=
+            report_target(&label, &format_costs(found), &format_costs(target), found == target);
     }
     // The paper does not describe its network, so only the shapes can be compared.
     println!("\nparticipants      mean       p99     Spanner's mean       p99");
-    for (shards, theirs) in SPANNER_LATENCIES {
-        let [their_mean, their_p99] = theirs.map(|it| it as f64 / 1e3);
-        let world = "network latency longtail 1ms p99 10ms";
+    for (shards, spanner_micros) in SPANNER_LATENCIES {
+        let [spanner_mean, spanner_p99] = spanner_micros.map(|it| it as f64 / 1e3);
+        let environment = "network latency longtail 1ms p99 10ms";
         let options = "two-phase, shard-coordinated, commit-wait 2500us";
-        let [mean, p99] = measure(world, options, shards, ["latency", "p99"])?.map(|it| it * 1e3);
+        let [mean, p99] =
+            measure(environment, options, shards, ["latency", "p99"])?.map(|it| it * 1e3);
         println!(
-            "{shards:>12} {mean:>6.1} ms {p99:>6.1} ms {their_mean:>15.1} ms {their_p99:>6.1} ms"
+            "{shards:>12} {mean:>6.1} ms {p99:>6.1} ms {spanner_mean:>15.1} ms {spanner_p99:>6.1} ms"
         );
     }
     Ok(passed)

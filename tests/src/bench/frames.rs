@@ -10,7 +10,7 @@ use super::browser::release_page;
 use super::report_target;
 use crate::webdriver::Window;
 
-const THOUSAND: &str = "\
+const THOUSAND_NODES_SCENARIO: &str = "\
 title    A thousand nodes
 end      20s
 ring     999 nodes, 10 vnodes
@@ -60,10 +60,11 @@ pub(super) fn frames(dist: &Path) -> Result<bool, String> {
         window.find("[data-role='beside'] [data-role='storage']")?;
         measure_frame_rate(window, "  two runs of a million events")
     })?;
-    let maps: String =
+    let placements: String =
         (1..=16).map(|at| format!("place p{at}: ring, 100 nodes, 20 vnodes\n")).collect();
-    let maps = format!("end 20s\n{maps}load 10000 keys \"user:{{n}}\"\nat 3s join n101\n");
-    for (label, text) in [("1000 nodes", THOUSAND), ("16 placements", &maps)] {
+    let placements =
+        format!("end 20s\n{placements}load 10000 keys \"user:{{n}}\"\nat 3s join n101\n");
+    for (label, text) in [("1000 nodes", THOUSAND_NODES_SCENARIO), ("16 placements", &placements)] {
         passed &= with_page(dist, &format!("{}&view=nodes", encode_link(text)), |window| {
             measure_responsiveness(window, label)
         })?;
@@ -77,12 +78,18 @@ fn measure_responsiveness(window: &Window, label: &str) -> Result<bool, String> 
     // Browsers do not report tasks under 50 ms.
     let max = window.run("return Math.max(50, ...tasks)", &[])?.as_f64().unwrap_or(f64::NAN);
     let elements = window.run("return document.querySelectorAll('*').length", &[])?;
-    let within = |of: &str, took: f64, more: &str| {
-        let target = format!("100 ms at most{more}");
-        report_target(&format!("  {label}{of}"), &format!("{took:.0} ms"), &target, took <= 100.0)
+    let report_latency = |suffix: &str, elapsed_ms: f64, details: &str| {
+        let target = format!("100 ms at most{details}");
+        report_target(
+            &format!("  {label}{suffix}"),
+            &format!("{elapsed_ms:.0} ms"),
+            &target,
+            elapsed_ms <= 100.0,
+        )
     };
-    let short = within(", one joins: longest task", max, &format!("; {elements} elements"));
-    Ok(short & within(": pause", pause, ""))
+    let task_ok =
+        report_latency(", one joins: longest task", max, &format!("; {elements} elements"));
+    Ok(task_ok & report_latency(": pause", pause, ""))
 }
 
 /// Opens a link in a new window, paused after its first second, and measures.

@@ -10,7 +10,7 @@ use crate::static_server::{Encoding, StaticServer};
 use crate::webdriver::{Engine, Window};
 
 /// Loads per page, interleaved, each in a fresh browser.
-const STARTS: usize = 9;
+const LOADS: usize = 9;
 const MAX_FIRST_PAINT_MS: f64 = 100.0;
 
 /// A page without style, script or engine.
@@ -18,7 +18,7 @@ const ONE_LINE: &str =
     "<!doctype html><html lang=en><title>One line</title><p>One line.</p></html>";
 
 /// Milliseconds from the last byte of HTML to first contentful paint.
-const PAINTED: &str = "
+const FIRST_PAINT_SCRIPT: &str = "
     const paint = () => performance.getEntriesByName('first-contentful-paint')[0];
     while (!paint()) await new Promise((resolve) => setTimeout(resolve, 20));
     return paint().startTime - performance.getEntriesByType('navigation')[0].responseEnd;";
@@ -33,7 +33,7 @@ const LATENCY_MS: u32 = 40;
 const CPU_SLOWDOWN: u32 = 4;
 
 /// Records the first interactive frame and the longest task before it.
-const WATCH: &str = "
+const INSTRUMENTATION: &str = "
     globalThis.longest = 0;
     new PerformanceObserver((list) => {
         for (const task of list.getEntries()) if (!globalThis.interactiveAt) globalThis.longest = Math.max(globalThis.longest, task.duration);
@@ -54,19 +54,22 @@ pub(super) fn page_load(dist: &Path) -> Result<bool, String> {
     std::fs::write(plain.join("index.html"), ONE_LINE).map_err(|error| error.to_string())?;
     let (plain, page) = (StaticServer::open(&plain)?, StaticServer::open(dist)?);
     let mut samples = [Vec::new(), Vec::new()];
-    for _ in 0..STARTS {
+    for _ in 0..LOADS {
         for (site, samples) in [&plain, &page].into_iter().zip(&mut samples) {
             let window = Window::open(Engine::Chromium)?;
             window.resize(1440, 900)?;
             window.navigate(&site.address())?;
-            let span = window.run_async(PAINTED, &[])?;
+            let span = window.run_async(FIRST_PAINT_SCRIPT, &[])?;
             samples.push(span.as_f64().ok_or("the browser reported no paint timing")?);
         }
     }
     let [plain, page] = samples.map(SampleStats::new);
-    println!("page load: {STARTS} loads from localhost, each in a fresh Chromium");
-    let quiet = format!("{:.0} ms", plain.median);
-    println!("  {:<42} {quiet:>16}   {plain}", "one line of text, first paint after HTML");
+    println!("page load: {LOADS} loads from localhost, each in a fresh Chromium");
+    let baseline_median = format!("{:.0} ms", plain.median);
+    println!(
+        "  {:<42} {baseline_median:>16}   {plain}",
+        "one line of text, first paint after HTML"
+    );
     let measured = format!("{:.0} ms", page.median);
     let target = format!("under {MAX_FIRST_PAINT_MS:.0} ms; {page}");
     let painted = report_target(
@@ -118,7 +121,10 @@ fn throttled_loads(site: &StaticServer, cpu_slowdown: u32) -> Result<[SampleStat
         window.devtools("Network.enable", &json!({}))?;
         window.devtools("Network.emulateNetworkConditions", &network)?;
         window.devtools("Emulation.setCPUThrottlingRate", &json!({ "rate": cpu_slowdown }))?;
-        window.devtools("Page.addScriptToEvaluateOnNewDocument", &json!({ "source": WATCH }))?;
+        window.devtools(
+            "Page.addScriptToEvaluateOnNewDocument",
+            &json!({ "source": INSTRUMENTATION }),
+        )?;
         window.navigate(&site.address())?;
         window.wait_until("globalThis.interactiveAt")?;
         let results = window.run(RESULTS, &[])?;
@@ -136,10 +142,10 @@ struct SampleStats {
 }
 
 impl SampleStats {
-    fn new(mut all: Vec<f64>) -> Self {
-        all.sort_by(f64::total_cmp);
-        let at = |index: usize| all.get(index).copied().unwrap_or(f64::NAN);
-        Self { min: at(0), median: at(all.len() / 2), max: at(all.len().saturating_sub(1)) }
+    fn new(mut samples: Vec<f64>) -> Self {
+        samples.sort_by(f64::total_cmp);
+        let at = |index: usize| samples.get(index).copied().unwrap_or(f64::NAN);
+        Self { min: at(0), median: at(samples.len() / 2), max: at(samples.len().saturating_sub(1)) }
     }
 }
 

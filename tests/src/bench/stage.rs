@@ -22,7 +22,7 @@ traffic  c: 5000/s, 80% get 20% put
 ";
 
 /// Times every callback of a frame, and the distance between frames.
-const WATCH: &str = "
+const INSTRUMENTATION: &str = "
     window.frameDurations = []; window.frameStarts = [];
     const requestFrame = window.requestAnimationFrame.bind(window);
     const record = (at, took) => {
@@ -60,7 +60,8 @@ pub(super) fn stage(dist: &Path) -> Result<bool, String> {
     let site = StaticServer::open(dist)?;
     let window = Window::open(Engine::Chromium)?;
     window.resize(1440, 900)?;
-    window.devtools("Page.addScriptToEvaluateOnNewDocument", &json!({ "source": WATCH }))?;
+    window
+        .devtools("Page.addScriptToEvaluateOnNewDocument", &json!({ "source": INSTRUMENTATION }))?;
     window.navigate(&format!("{}#{}&at=2000000", site.address(), encode_link(BUSY_SCENARIO)))?;
     window.find("[data-role='play']")?;
     // Let the simulation finish first, so that only playback is measured.
@@ -71,11 +72,15 @@ pub(super) fn stage(dist: &Path) -> Result<bool, String> {
     let speed = frames[6].as_str().unwrap_or_default();
     println!("stage: six seconds of a busy scenario at {speed} speed in Chromium");
     let (rate, median, p99, max) = (number(0), number(1), number(2), number(3));
-    let (nodes, min) = (number(4), number(5));
+    let (nodes, min_messages) = (number(4), number(5));
     let nodes_ok = report_target("  nodes on the stage", &format!("{nodes}"), "50", nodes >= 50.0);
     let target = "1000 at least in every frame, as painted";
-    let messages_ok =
-        report_target("  messages in flight", &format!("{min}"), target, min >= 1000.0);
+    let messages_ok = report_target(
+        "  messages in flight",
+        &format!("{min_messages}"),
+        target,
+        min_messages >= 1000.0,
+    );
     let rate_ok =
         report_target("  frames a second", &format!("{rate:.1}"), "58 at least", rate >= 58.0);
     let target = format!("33 ms at most; median {median:.1} ms, p99 {p99:.1} ms");

@@ -36,8 +36,8 @@ impl KnownHistory {
     #[must_use]
     pub fn external() -> Option<Vec<Self>> {
         let dir = paths::root().join("../shared/outside/histories");
-        let below = |format: &str, of: &str, linearizable: &dyn Fn(&str) -> bool| {
-            let files = paths::files(&dir.join(of)).into_iter();
+        let load_dir = |format: &str, subdir: &str, linearizable: &dyn Fn(&str) -> bool| {
+            let files = paths::files(&dir.join(subdir)).into_iter();
             let known = files.map(|file| {
                 let linearizable = linearizable(&name(&file));
                 Self { file, format: format.to_owned(), linearizable }
@@ -46,9 +46,9 @@ impl KnownHistory {
         };
         let etcd = |name: &str| LINEARIZABLE_ETCD_LOGS.iter().any(|number| name.contains(number));
         let found = [
-            below("etcd", "etcd", &etcd),
-            below("porcupine-kv", "kv", &|name| name.contains("ok")),
-            below("knossos-cas", "knossos", &|name| name.starts_with("memstress")),
+            load_dir("etcd", "etcd", &etcd),
+            load_dir("porcupine-kv", "kv", &|name| name.contains("ok")),
+            load_dir("knossos-cas", "knossos", &|name| name.starts_with("memstress")),
         ];
         dir.is_dir().then(|| found.concat())
     }
@@ -57,12 +57,12 @@ impl KnownHistory {
     pub fn check(&self, oracle: &mut OracleClient) -> Result<Option<String>, String> {
         let file = self.file.display().to_string();
         let bytes = std::fs::read(&self.file).map_err(|error| format!("{file}: {error}"))?;
-        let answer =
+        let response =
             oracle.check_history(&self.format, &bytes, shardlab::check::Budget::default().work)?;
         let report =
-            LinearizabilityReport::parse(&file, &answer).map_err(|error| error.to_string())?;
-        let right = report.linearizable == Some(self.linearizable);
-        Ok((!right).then(|| format!("{file}: {}", report.json)))
+            LinearizabilityReport::parse(&file, &response).map_err(|error| error.to_string())?;
+        let matches = report.linearizable == Some(self.linearizable);
+        Ok((!matches).then(|| format!("{file}: {}", report.json)))
     }
 }
 

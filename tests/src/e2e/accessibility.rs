@@ -3,26 +3,26 @@
 use serde_json::Value;
 
 use super::lab::{self, LabPage};
-use super::{ANIMATIONS_SETTLED, RING, TestContext, ensure};
+use super::{ANIMATIONS_SETTLED, RING_SCENARIO, TestContext, ensure};
 use crate::webdriver::Engine;
 
 pub(super) fn supports_keyboard(ctx: &mut TestContext<'_>) -> Result<(), String> {
-    let lab = lab::open(ctx, RING)?;
+    let lab = lab::open(ctx, RING_SCENARIO)?;
     lab.0.window.run("document.activeElement.blur()", &[])?;
     lab.0.window.key("Space")?;
-    lab.until("the clock to advance", |lab| Ok(lab.time_micros()? > 100_000))?;
+    lab.wait_for("the clock to advance", |lab| Ok(lab.time_micros()? > 100_000))?;
     lab.0.window.key("Space")?;
-    lab.until("playback to pause", |lab| Ok(!lab.is_playing()?))?;
+    lab.wait_for("playback to pause", |lab| Ok(!lab.is_playing()?))?;
     lab.0.window.key("2")?;
     lab.0.window.find("[data-role='node-panel'][data-node='n2']")?;
     lab.0.window.key("c")?;
-    lab.until_text_has("crash n2")?;
+    lab.wait_for_scenario_text("crash n2")?;
     lab.0.window.key("Control+z")?;
-    lab.until("the crash to be undone", |lab| Ok(!lab.text()?.contains("crash n2")))?;
+    lab.wait_for("the crash to be undone", |lab| Ok(!lab.scenario_text()?.contains("crash n2")))?;
     lab.0.window.key("?")?;
     lab.0.window.find("[data-role='keys']")?;
     lab.0.window.key("Escape")?;
-    lab.until("the shortcut list to close", |lab| {
+    lab.wait_for("the shortcut list to close", |lab| {
         Ok(lab.0.window.find_all("[data-role='keys']")?.is_empty())
     })?;
     // From the top of the page, Tab reaches a node, and Enter opens it.
@@ -43,24 +43,27 @@ pub(super) fn supports_keyboard(ctx: &mut TestContext<'_>) -> Result<(), String>
 pub(super) fn fits_a_narrow_screen(ctx: &mut TestContext<'_>) -> Result<(), String> {
     ctx.window.resize(360, 740)?;
     // Viewport height varies by browser; these sizes give each a short and a tall phone.
-    let seen = narrow(ctx).and_then(|()| {
-        [660, 820, 900].into_iter().try_for_each(|high| panels_have_room(ctx, high))
+    let result = check_narrow_layout(ctx).and_then(|()| {
+        [660, 820, 900].into_iter().try_for_each(|height| check_panel_heights(ctx, height))
     });
     ctx.window.resize(1400, 900)?;
-    seen
+    result
 }
 
-fn panels_have_room(ctx: &mut TestContext<'_>, height: u32) -> Result<(), String> {
+fn check_panel_heights(ctx: &mut TestContext<'_>, height: u32) -> Result<(), String> {
     ctx.window.resize(360, height)?;
-    let LabPage(ctx) = lab::open(ctx, RING)?;
-    let in_sight = "return Math.max(...[...document.querySelectorAll('.lab .side')]
+    let LabPage(ctx) = lab::open(ctx, RING_SCENARIO)?;
+    let visible_height = "return Math.max(...[...document.querySelectorAll('.lab .side')]
         .map(it => it.getBoundingClientRect()).map(box => Math.min(box.bottom, innerHeight) - box.top))";
     for tab in ["results", "script"] {
         ctx.window.run("scrollTo(0, 0)", &[])?;
         ctx.window.click(&format!("#tab-{tab}"))?;
-        let seen = ctx.window.run_async(&format!("await {ANIMATIONS_SETTLED}; {in_sight}"), &[])?;
-        let content = format!("only {seen} px of the {tab} tab are visible at a window height of {height} px");
-        ensure(seen.as_f64() >= Some(200.0), content)?;
+        let visible_px =
+            ctx.window.run_async(&format!("await {ANIMATIONS_SETTLED}; {visible_height}"), &[])?;
+        let message = format!(
+            "only {visible_px} px of the {tab} tab are visible at a window height of {height} px"
+        );
+        ensure(visible_px.as_f64() >= Some(200.0), message)?;
     }
     Ok(())
 }
@@ -83,14 +86,15 @@ pub(super) fn works_zoomed(ctx: &mut TestContext<'_>) -> Result<(), String> {
             return !control.contains(page.elementFromPoint(box.x + box.width / 2, box.y + box.height / 2));
         });
         return [...covered, ...(page.documentElement.scrollWidth > 320 ? ['it scrolls horizontally'] : [])].join(', ');";
-    let wrong = ctx
-        .window
-        .run_async(&format!("await new Promise(resolve => setTimeout(resolve, 500)); {script}"), &[])?;
-    ensure(wrong == "", format!("unreachable controls: {wrong}"))
+    let unreachable = ctx.window.run_async(
+        &format!("await new Promise(resolve => setTimeout(resolve, 500)); {script}"),
+        &[],
+    )?;
+    ensure(unreachable == "", format!("unreachable controls: {unreachable}"))
 }
 
 /// Scenario name and time in milliseconds, one per lab. The empty name is the start page.
-const TOUCHED: [(&str, u64); 11] = [
+const TOUCH_TARGET_PAGES: [(&str, u64); 11] = [
     ("", 0),
     ("rendezvous-joins", 1_200),
     ("paper-eight-to-nine", 1_000),
@@ -108,14 +112,16 @@ pub(super) fn touch_targets_are_large_enough(ctx: &mut TestContext<'_>) -> Resul
     ctx.reset()?;
     // Layout is similar across browsers, so the others check only the busiest lab.
     let is_chromium = ctx.window.engine == Engine::Chromium;
-    let mut small = Vec::new();
-    for (name, millis) in TOUCHED.into_iter().filter(|it| is_chromium || it.0 == "shards-join") {
+    let mut undersized = Vec::new();
+    for (name, millis) in
+        TOUCH_TARGET_PAGES.into_iter().filter(|it| is_chromium || it.0 == "shards-join")
+    {
         let args = [ctx.address.clone().into(), name.into(), (millis * 1_000).into()];
         let found = ctx.window.run_async(include_str!("touch.js"), &args)?;
         ctx.page_started = true;
-        small.extend(found.as_array().into_iter().flatten().map(ToString::to_string));
+        undersized.extend(found.as_array().into_iter().flatten().map(ToString::to_string));
     }
-    ensure(small.is_empty(), format!("under 24 pixels:\n{}", small.join("\n")))
+    ensure(undersized.is_empty(), format!("under 24 pixels:\n{}", undersized.join("\n")))
 }
 
 /// States must stay distinguishable when forced colours remove backgrounds.
@@ -126,7 +132,7 @@ pub(super) fn supports_forced_colors(ctx: &mut TestContext<'_>) -> Result<(), St
         lab.0.notes.push("skipped: only Chromium emulates forced colours".to_owned());
         return Ok(());
     }
-    window.press(".lanes")?;
+    window.click_center(".lanes")?;
     window.find(".log-key .cell.committed")?;
     let force = |value: &str| {
         let features =
@@ -144,28 +150,31 @@ pub(super) fn supports_forced_colors(ctx: &mut TestContext<'_>) -> Result<(), St
         const playhead = getComputedStyle(document.querySelector('.playhead'), '::before').backgroundColor;
         const isInvisible = playhead === getComputedStyle(document.body).backgroundColor;
         return [...pairs.filter(([one, other]) => appearance(one) === appearance(other)), ...(isInvisible ? ['the playhead'] : [])].join('; ');";
-    let alike = window.run_async(&format!("await {ANIMATIONS_SETTLED}; {script}"), &[]);
+    let indistinguishable = window.run_async(&format!("await {ANIMATIONS_SETTLED}; {script}"), &[]);
     force("")?;
-    let alike = alike?;
-    ensure(alike == "", format!("indistinguishable states: {alike}"))
+    let indistinguishable = indistinguishable?;
+    ensure(indistinguishable == "", format!("indistinguishable states: {indistinguishable}"))
 }
 
-fn narrow(ctx: &mut TestContext<'_>) -> Result<(), String> {
-    let wide = "return [innerWidth, document.documentElement.scrollWidth]";
+fn check_narrow_layout(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    let measure_widths = "return [innerWidth, document.documentElement.scrollWidth]";
     ctx.open("")?;
-    let sizes = ctx.window.run(wide, &[])?;
+    let sizes = ctx.window.run(measure_widths, &[])?;
     ensure(
         sizes[1].as_u64() <= sizes[0].as_u64(),
         format!("the start page scrolls horizontally: {sizes}"),
     )?;
-    let lab = lab::open(ctx, RING)?;
-    let sizes = lab.0.window.run(wide, &[])?;
-    ensure(sizes[1].as_u64() <= sizes[0].as_u64(), format!("the lab scrolls horizontally: {sizes}"))?;
+    let lab = lab::open(ctx, RING_SCENARIO)?;
+    let sizes = lab.0.window.run(measure_widths, &[])?;
+    ensure(
+        sizes[1].as_u64() <= sizes[0].as_u64(),
+        format!("the lab scrolls horizontally: {sizes}"),
+    )?;
     lab.0.window.click("#tab-results")?;
     lab.0.window.find("[data-role='verdicts'] li")?;
     lab.0.window.wait_until("document.querySelector('[data-role=verdicts] li').getBoundingClientRect().bottom < innerHeight")?;
     lab.0.window.click("[data-role='play']")?;
-    lab.until("the clock to advance", |lab| Ok(lab.time_micros()? > 0))?;
+    lab.wait_for("the clock to advance", |lab| Ok(lab.time_micros()? > 0))?;
     lab.rewind()?;
     // Controls that do not fit the playback bar must work in their new position.
     let choose = "const select = document.querySelector('[data-role=course]');
@@ -176,28 +185,32 @@ fn narrow(ctx: &mut TestContext<'_>) -> Result<(), String> {
         return select.value;";
     let chosen = lab.0.window.run(choose, &[])?;
     ensure(chosen != "covered" && chosen != "", format!("the metric selector is {chosen}"))?;
-    let beside = "const box = selector => document.querySelector(selector).getBoundingClientRect();
+    let is_above_chart =
+        "const box = selector => document.querySelector(selector).getBoundingClientRect();
         return box('[data-role=course]').bottom <= box('.lane-course svg').top + 1";
-    ensure(lab.0.window.run(beside, &[])? == true, "the metric selector overlaps its chart")?;
+    ensure(
+        lab.0.window.run(is_above_chart, &[])? == true,
+        "the metric selector overlaps its chart",
+    )?;
     lab.0.window.click("#tab-log")?;
     lab.0.window.find("[data-role='section-log'] .fold-body")?;
     lab.0.window.click("[data-role='until-log']")?;
     lab.0.window.type_text("delivered")?;
     lab.0.window.key("Enter")?;
-    lab.until("the run to stop at an event", |lab| {
+    lab.wait_for("the run to stop at an event", |lab| {
         Ok(lab.time_micros()? > 0 && !lab.is_playing()?)
     })?;
     lab.0.open("#gallery=paper-eight-to-nine&view=nodes")?;
     lab.0.window.wait_until(
         "document.querySelectorAll('.stages [data-role=survey]:has(rect, circle)').length === 6",
     )?;
-    captions_cover_nothing(lab.0)
+    check_caption_overlap(lab.0)
 }
 
 /// On a phone, the caption must not cover any node or label.
-fn captions_cover_nothing(ctx: &mut TestContext<'_>) -> Result<(), String> {
+fn check_caption_overlap(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let content = "n3 is off. A quarter of all keys cannot be read: there is no other copy. Wait.";
-    let lab = lab::open(ctx, &format!("{RING}at 0s caption {content:?}\n"))?;
+    let lab = lab::open(ctx, &format!("{RING_SCENARIO}at 0s caption {content:?}\n"))?;
     lab.0.window.find("[data-role='caption']")?;
     let script = "const caption = document.querySelector('[data-role=caption]').getBoundingClientRect();
         const marks = [...document.querySelectorAll('.lab [data-node] :is(.node-disk, .node-figure)')];
@@ -218,19 +231,19 @@ pub(super) fn start_page_passes_axe_audit(ctx: &mut TestContext<'_>) -> Result<(
     audit(ctx)?;
     // Negative control: axe-core must flag an image without alt text.
     ctx.window.run("document.querySelector('main').append(new Image())", &[])?;
-    let refused = !ctx.notes.is_empty() || audit(ctx).is_err();
-    ensure(refused, "axe-core did not flag an image without alt text")
+    let detected = !ctx.notes.is_empty() || audit(ctx).is_err();
+    ensure(detected, "axe-core did not flag an image without alt text")
 }
 
 pub(super) fn lab_passes_axe_audit(ctx: &mut TestContext<'_>) -> Result<(), String> {
-    let lab = lab::open(ctx, RING)?;
+    let lab = lab::open(ctx, RING_SCENARIO)?;
     lab.expand_section("book")?;
     let LabPage(ctx) = lab;
     audit_both_themes(ctx)
 }
 
 pub(super) fn history_passes_axe_audit(ctx: &mut TestContext<'_>) -> Result<(), String> {
-    let lab = lab::open(ctx, super::history::STALE)?;
+    let lab = lab::open(ctx, super::history::STALE_READ_SCENARIO)?;
     lab.0.window.click("[data-role='show-history']")?;
     lab.0.window.find("[data-role='history-all']")?;
     lab.0.window.run("document.querySelector('[data-role=history-intake]').open = true", &[])?;
@@ -257,9 +270,9 @@ pub(super) fn placement_passes_axe_audit(ctx: &mut TestContext<'_>) -> Result<()
 
 pub(super) fn raft_passes_axe_audit(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, super::raft::RAFT_SCENARIO)?;
-    lab.0.window.press(".lanes")?;
-    lab.until("the seek to finish", |lab| Ok(lab.time_micros()? > 0))?;
-    lab.0.window.press("[data-role='replica'][data-node='n2'] .node-disk")?;
+    lab.0.window.click_center(".lanes")?;
+    lab.wait_for("the seek to finish", |lab| Ok(lab.time_micros()? > 0))?;
+    lab.0.window.click_center("[data-role='replica'][data-node='n2'] .node-disk")?;
     lab.0.window.find("[data-role='node-panel'][data-node='n2']")?;
     let LabPage(ctx) = lab;
     audit_both_themes(ctx)

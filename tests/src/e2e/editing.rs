@@ -1,41 +1,44 @@
 //! Scenario editing: UI actions, undo, diagnostics and branches.
 
 use super::lab;
-use super::{RING, TestContext, ensure};
+use super::{RING_SCENARIO, TestContext, ensure};
 
 pub(super) fn node_actions_support_undo(ctx: &mut TestContext<'_>) -> Result<(), String> {
-    let lab = lab::open(ctx, RING)?;
-    lab.0.window.press(".lanes")?;
-    lab.until("the seek to finish", |lab| Ok(lab.time_micros()? > 0))?;
-    let before = lab.text()?;
+    let lab = lab::open(ctx, RING_SCENARIO)?;
+    lab.0.window.click_center(".lanes")?;
+    lab.wait_for("the seek to finish", |lab| Ok(lab.time_micros()? > 0))?;
+    let before = lab.scenario_text()?;
     lab.select_node("n2")?;
     lab.0.window.click("[data-role='node-panel'] [data-role='crash']")?;
-    lab.until_text_has("crash n2")?;
-    ensure(lab.text()?.lines().count() > before.lines().count(), "no statement was added")?;
-    lab.until("n2 to be crashed", |lab| Ok(lab.node_state("n2")?.contains("crashed")))?;
+    lab.wait_for_scenario_text("crash n2")?;
+    ensure(
+        lab.scenario_text()?.lines().count() > before.lines().count(),
+        "no statement was added",
+    )?;
+    lab.wait_for("n2 to be crashed", |lab| Ok(lab.node_state("n2")?.contains("crashed")))?;
     lab.0.window.click("[data-role='node-panel'] [data-role='partition']")?;
     lab.0.window.click("[data-role='node-panel'] [data-role='heal']")?;
-    lab.until_text_has("heal")?;
+    lab.wait_for_scenario_text("heal")?;
     lab.0.window.click("[data-role='undo']")?;
     lab.0.window.click("[data-role='undo']")?;
     lab.0.window.click("[data-role='undo']")?;
-    lab.until("the original scenario", |lab| Ok(lab.text()? == before))?;
-    lab.until("n2 to be up again", |lab| Ok(!lab.node_state("n2")?.contains("crashed")))?;
+    lab.wait_for("the original scenario", |lab| Ok(lab.scenario_text()? == before))?;
+    lab.wait_for("n2 to be up again", |lab| Ok(!lab.node_state("n2")?.contains("crashed")))?;
     lab.0.window.click("[data-role='redo']")?;
-    lab.until_text_has("crash n2")
+    lab.wait_for_scenario_text("crash n2")
 }
 
 pub(super) fn shows_diagnostics(ctx: &mut TestContext<'_>) -> Result<(), String> {
-    let lab = lab::open(ctx, RING)?;
-    lab.set_text(&format!("{RING}at 2s crsh n2\n"))?;
+    let lab = lab::open(ctx, RING_SCENARIO)?;
+    lab.set_text(&format!("{RING_SCENARIO}at 2s crsh n2\n"))?;
     lab.0.window.find("[data-role='problems'] li")?;
     lab.0.window.click("[data-role='did-you-mean']")?;
-    lab.until_text_has("at 2s crash n2")?;
-    lab.until("the diagnostics to clear", |lab| {
+    lab.wait_for_scenario_text("at 2s crash n2")?;
+    lab.wait_for("the diagnostics to clear", |lab| {
         Ok(lab.0.window.find_all("[data-role='problems'] li")?.is_empty())
     })?;
     // An oversized paste is rejected before layout.
-    let before = lab.text()?;
+    let before = lab.scenario_text()?;
     let paste = "const field = document.querySelector('.editor-field');
         const data = 'at 1s crash n1\\n'.repeat(1e5), inputType = 'insertFromPaste';
         const init = { data, inputType, bubbles: true, cancelable: true };
@@ -43,34 +46,39 @@ pub(super) fn shows_diagnostics(ctx: &mut TestContext<'_>) -> Result<(), String>
     ensure(lab.0.window.run(paste, &[])? == false, "a 1.5 MB paste was accepted")?;
     let error = lab.0.window.find("[data-role='problems'] [role='alert']")?;
     let content = lab.0.window.text(&error)?;
-    ensure(content.contains("limited to 256 kB"), format!("unexpected error for an oversized paste: {content:?}"))?;
-    ensure(lab.text()? == before, "a rejected paste changed the scenario")
+    ensure(
+        content.contains("limited to 256 kB"),
+        format!("unexpected error for an oversized paste: {content:?}"),
+    )?;
+    ensure(lab.scenario_text()? == before, "a rejected paste changed the scenario")
 }
 
 pub(super) fn searches_reference(ctx: &mut TestContext<'_>) -> Result<(), String> {
-    let lab = lab::open(ctx, RING)?;
-    let before = lab.text()?;
+    let lab = lab::open(ctx, RING_SCENARIO)?;
+    let before = lab.scenario_text()?;
     lab.expand_section("book")?;
     lab.0.window.click("[data-role='book-find']")?;
     lab.0.window.type_text("names the current leader")?;
-    lab.until("one search result", |lab| Ok(lab.0.window.find_all(".book-line")?.len() == 1))?;
+    lab.wait_for("one search result", |lab| Ok(lab.0.window.find_all(".book-line")?.len() == 1))?;
     lab.0.window.click(".book-line")?;
-    lab.until_text_has("at 2s    crash n2")?;
-    let seen = "return (({ scrollTop, clientHeight, scrollHeight }) =>
+    lab.wait_for_scenario_text("at 2s    crash n2")?;
+    let is_scrolled_to_end = "return (({ scrollTop, clientHeight, scrollHeight }) =>
         scrollTop + clientHeight >= scrollHeight - 2)(document.querySelector('.editor-scroll'))";
-    lab.until("the new line to scroll into view", |lab| Ok(lab.0.window.run(seen, &[])? == true))?;
+    lab.wait_for("the new line to scroll into view", |lab| {
+        Ok(lab.0.window.run(is_scrolled_to_end, &[])? == true)
+    })?;
     lab.0.window.click("[data-role='undo']")?;
-    lab.until("the original scenario", |lab| Ok(lab.text()? == before))?;
+    lab.wait_for("the original scenario", |lab| Ok(lab.scenario_text()? == before))?;
     lab.0.window.click("[data-role='book-find']")?;
     lab.0.window.type_text(" nonexistent")?;
-    lab.until("no search results", |lab| {
+    lab.wait_for("no search results", |lab| {
         let output = lab.0.window.run("return document.querySelector('.book').innerText", &[])?;
         Ok(output.as_str().is_some_and(|output| output.contains("No keywords match")))
     })
 }
 
 /// Scenarios, each with a selector unique to its lab.
-const KINDS: [(&str, &str); 5] = [
+const LAB_SCENARIOS: [(&str, &str); 5] = [
     ("end 2s\nring 3 nodes, 8 vnodes\n", ".lab [data-role='storage']"),
     ("end 2s\nraft 3 nodes\nc1: put x 1\n", ".lab [data-role='replica']"),
     (
@@ -82,44 +90,44 @@ const KINDS: [(&str, &str); 5] = [
 ];
 
 pub(super) fn switches_between_labs(ctx: &mut TestContext<'_>) -> Result<(), String> {
-    let lab = lab::open(ctx, RING)?;
-    let switch_to = |at: usize| -> Result<(), String> {
-        let (text, selector) = KINDS[at];
+    let lab = lab::open(ctx, RING_SCENARIO)?;
+    let switch_to = |index: usize| -> Result<(), String> {
+        let (text, selector) = LAB_SCENARIOS[index];
         lab.set_text(text)?;
         lab.0.window.find(selector).map(drop).map_err(|error| format!("{text:?}: {error}"))?;
-        let rest = KINDS.iter().enumerate().filter(|(other, _)| *other != at);
+        let rest = LAB_SCENARIOS.iter().enumerate().filter(|(other, _)| *other != index);
         for (_, (_, selector)) in rest {
-            lab.until("the previous stage to unmount", |lab| {
+            lab.wait_for("the previous stage to unmount", |lab| {
                 Ok(lab.0.window.find_all(selector)?.is_empty())
             })?;
         }
         Ok(())
     };
-    for one in 0..KINDS.len() {
-        for other in one + 1..KINDS.len() {
-            switch_to(one)?;
+    for first in 0..LAB_SCENARIOS.len() {
+        for other in first + 1..LAB_SCENARIOS.len() {
+            switch_to(first)?;
             switch_to(other)?;
-            switch_to(one)?;
+            switch_to(first)?;
         }
     }
-    lab.set_text(KINDS[4].0)?;
+    lab.set_text(LAB_SCENARIOS[4].0)?;
     lab.0.window.click("[data-role='blank'] button:nth-of-type(4)")?;
-    lab.until_text_has("raft 5 nodes")?;
+    lab.wait_for_scenario_text("raft 5 nodes")?;
     lab.0.window.find(".lab [data-role='replica']").map(drop)
 }
 
 pub(super) fn forks_and_compares_branches(ctx: &mut TestContext<'_>) -> Result<(), String> {
-    let lab = lab::open(ctx, RING)?;
+    let lab = lab::open(ctx, RING_SCENARIO)?;
     lab.expand_section("branches")?;
     lab.0.window.click("[data-role='fork']")?;
     lab.0.window.find(".branch")?;
-    lab.set_text(&format!("{RING}at 2s crash n2\n"))?;
-    lab.until_text_has("crash n2")?;
+    lab.set_text(&format!("{RING_SCENARIO}at 2s crash n2\n"))?;
+    lab.wait_for_scenario_text("crash n2")?;
     lab.0.window.click("[data-role='branch-compare']")?;
     lab.0.window.find("[data-role='beside'] [data-role='storage']")?;
     let difference = lab.0.window.find("[data-role='difference'] .events li")?;
     let content = lab.0.window.text(&difference)?;
     ensure(!content.is_empty(), "the first difference between the branches is not shown")?;
     lab.0.window.click("[data-role='branch-open']")?;
-    lab.until("the text of the branch", |lab| Ok(!lab.text()?.contains("crash n2")))
+    lab.wait_for("the text of the branch", |lab| Ok(!lab.scenario_text()?.contains("crash n2")))
 }

@@ -8,20 +8,20 @@ use super::{TestContext, ensure, lab};
 const IMAGE: &str = "<img src=x onerror=globalThis.injected=1>";
 const SCRIPT: &str = "</p></text></title><script>globalThis.injected=1</script>";
 /// Right-to-left samples.
-const KEY: &str = "שלום";
-const WORDS: &str = "مرحبا 12 and 34";
+const HEBREW_KEY: &str = "שלום";
+const ARABIC_TEXT: &str = "مرحبا 12 and 34";
 
 fn text() -> String {
     format!(
-        "title    {IMAGE} {WORDS}\n\
-         summary  {SCRIPT} {WORDS}\n\
+        "title    {IMAGE} {ARABIC_TEXT}\n\
+         summary  {SCRIPT} {ARABIC_TEXT}\n\
          seed     7\n\
          end      4s\n\
-         raft     {KEY}: 3 nodes\n\
+         raft     {HEBREW_KEY}: 3 nodes\n\
          at 1s    c1: put \"{IMAGE}\" \"{SCRIPT}\"\n\
-         at 1500ms c1: put \"{KEY}\" 12\n\
-         at 2s    c1: get \"{KEY}\"\n\
-         at 3s    caption \"{SCRIPT}{IMAGE} {WORDS}\"\n\
+         at 1500ms c1: put \"{HEBREW_KEY}\" 12\n\
+         at 2s    c1: get \"{HEBREW_KEY}\"\n\
+         at 3s    caption \"{SCRIPT}{IMAGE} {ARABIC_TEXT}\"\n\
          expect   linearizable\n"
     )
 }
@@ -72,10 +72,10 @@ pub(super) fn escapes_user_text(ctx: &mut TestContext<'_>) -> Result<(), String>
     let lab = lab::open(ctx, &text)?;
     lab.expand_section("log")?;
     lab.0.window.key("End")?;
-    lab.until("the end", |lab| Ok(lab.time_micros()? == 4_000_000))?;
+    lab.wait_for("the end", |lab| Ok(lab.time_micros()? == 4_000_000))?;
     let shown = "return [document.querySelector('h1').textContent, document.title,
         document.querySelector('[data-role=caption]')?.textContent ?? '']";
-    lab.until("the payloads to render as text", |lab| {
+    lab.wait_for("the payloads to render as text", |lab| {
         let shown = lab.0.window.run(shown, &[])?;
         let has =
             |at: usize, content: &str| shown[at].as_str().is_some_and(|it| it.contains(content));
@@ -88,23 +88,30 @@ pub(super) fn escapes_user_text(ctx: &mut TestContext<'_>) -> Result<(), String>
         .run("document.querySelector('#panel-log .event button, .event button')?.click()", &[])?;
     ensure_no_injection(&lab)?;
     let user_strings = json!([
-        format!("{IMAGE} {WORDS}"),
-        format!("{SCRIPT} {WORDS}"),
-        format!("{SCRIPT}{IMAGE} {WORDS}")
+        format!("{IMAGE} {ARABIC_TEXT}"),
+        format!("{SCRIPT} {ARABIC_TEXT}"),
+        format!("{SCRIPT}{IMAGE} {ARABIC_TEXT}")
     ]);
     let found = lab.0.window.run(FIND_MISORDERED_WORDS, &[user_strings])?;
-    ensure(found[0].as_u64() > Some(3), format!("too few right-to-left words were rendered: {found}"))?;
+    ensure(
+        found[0].as_u64() > Some(3),
+        format!("too few right-to-left words were rendered: {found}"),
+    )?;
     ensure(found[1] == json!([]), format!("words are out of order: {}", found[1]))?;
     // A bidi override is rejected and must not affect the diagnostic.
     lab.set_text("ring 3 nodes\nat 1s caption \"a\u{202e}b\"\n")?;
-    let reads = "const words = document.querySelector('.bad .editor-said')?.firstChild;
+    let is_left_to_right = "const words = document.querySelector('.bad .editor-said')?.firstChild;
         if (!words) return false;
         const left = (at) => { const range = new Range(); range.setStart(words, at); range.setEnd(words, at + 1); return range.getBoundingClientRect().left; };
         return left(0) < left(1)";
-    lab.until("a left-to-right diagnostic", |lab| Ok(lab.0.window.run(reads, &[])? == true))?;
+    lab.wait_for("a left-to-right diagnostic", |lab| {
+        Ok(lab.0.window.run(is_left_to_right, &[])? == true)
+    })?;
     // The URL fragment is untrusted too.
-    for state in ["#javascript:globalThis.injected=1", &format!("#{IMAGE}&sel={IMAGE}&at={SCRIPT}")] {
-        lab.0.open(state)?;
+    for fragment in
+        ["#javascript:globalThis.injected=1", &format!("#{IMAGE}&sel={IMAGE}&at={SCRIPT}")]
+    {
+        lab.0.open(fragment)?;
         lab.0.window.find("h1")?;
         ensure_no_injection(&lab)?;
     }
@@ -113,8 +120,5 @@ pub(super) fn escapes_user_text(ctx: &mut TestContext<'_>) -> Result<(), String>
 
 fn ensure_no_injection(lab: &lab::LabPage<'_, '_>) -> Result<(), String> {
     let injections = lab.0.window.run(FIND_INJECTIONS, &[])?;
-    ensure(
-        injections == Value::Array(Vec::new()),
-        format!("injected markup: {injections}"),
-    )
+    ensure(injections == Value::Array(Vec::new()), format!("injected markup: {injections}"))
 }

@@ -1,6 +1,6 @@
 //! Scenario and image export.
 
-use super::{RING, TestContext, ensure, lab};
+use super::{RING_SCENARIO, TestContext, ensure, lab};
 
 const CAPTURE_DOWNLOADS: &str = "window.downloads = [];
     const make = URL.createObjectURL.bind(URL);
@@ -33,26 +33,26 @@ const CLICK_EXPORT: &str = "const menu = document.querySelector(\"button[aria-la
     return 'no matching download: ' + JSON.stringify(window.downloads);";
 
 pub(super) fn exports_scenario_and_images(ctx: &mut TestContext<'_>) -> Result<(), String> {
-    let lab = lab::open(ctx, RING)?;
+    let lab = lab::open(ctx, RING_SCENARIO)?;
     lab.pause()?;
     lab.0.window.run(CAPTURE_DOWNLOADS, &[])?;
-    for (entry, name, least, kind) in [
+    for (entry, name, min_bytes, mime_type) in [
         ("Scenario as text", "scenario.lab", 100, "text/plain"),
         ("Image as SVG", "shardlab.svg", 2_000, "image/svg+xml"),
         ("Image as PNG", "shardlab.png", 5_000, "image/png"),
     ] {
-        let args = [entry.into(), name.into(), least.into()];
+        let args = [entry.into(), name.into(), min_bytes.into()];
         let result = lab.0.window.run_async(CLICK_EXPORT, &args)?;
         let result = result.as_str().unwrap_or_default().to_owned();
-        ensure(result == format!("{kind} full"), format!("{entry}: {result}"))?;
+        ensure(result == format!("{mime_type} full"), format!("{entry}: {result}"))?;
     }
     Ok(())
 }
 
 pub(super) fn exports_logs(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, super::raft::RAFT_SCENARIO)?;
-    lab.0.window.press(".lanes")?;
-    lab.until("the seek to finish", |lab| Ok(lab.time_micros()? > 0))?;
+    lab.0.window.click_center(".lanes")?;
+    lab.wait_for("the seek to finish", |lab| Ok(lab.time_micros()? > 0))?;
     lab.0.window.run(CAPTURE_DOWNLOADS, &[])?;
     let args = ["Image as SVG".into(), "shardlab.svg".into(), 2_000.into()];
     lab.0.window.run_async(CLICK_EXPORT, &args)?;

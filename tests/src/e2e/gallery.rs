@@ -16,8 +16,8 @@ pub(super) fn hero_controls_work(ctx: &mut TestContext<'_>) -> Result<(), String
     ctx.window.find(".hero [data-role='storage'][data-state='crashed']")?;
     ctx.window.click("[data-role='hero-open']")?;
     let lab = LabPage(ctx);
-    lab.await_open()?;
-    lab.until_text_has("crash")
+    lab.wait_until_open()?;
+    lab.wait_for_scenario_text("crash")
 }
 
 pub(super) fn card_opens_its_scenario(ctx: &mut TestContext<'_>) -> Result<(), String> {
@@ -30,7 +30,7 @@ pub(super) fn card_opens_its_scenario(ctx: &mut TestContext<'_>) -> Result<(), S
         "getComputedStyle(document.querySelector('.card .node')).transform !== 'none'",
     )?;
     ctx.window.click(".card-link")?;
-    LabPage(ctx).await_open()?;
+    LabPage(ctx).wait_until_open()?;
     ctx.window.back()?;
     ctx.window.find(".card").map(drop)
 }
@@ -39,12 +39,12 @@ pub(super) fn cards_work_without_previews(ctx: &mut TestContext<'_>) -> Result<(
     ctx.open_with_fault("missing", "json", "")?;
     ctx.window.find(".previews-failed")?;
     ctx.window.click(".card-link")?;
-    LabPage(ctx).await_open()
+    LabPage(ctx).wait_until_open()
 }
 
 pub(super) fn navigates_by_topic(ctx: &mut TestContext<'_>) -> Result<(), String> {
     ctx.open("")?;
-    let go = "const theme = [...document.querySelectorAll('[data-role=themes] button')]
+    let jump_to_topic = "const theme = [...document.querySelectorAll('[data-role=themes] button')]
             .find(it => it.textContent.startsWith(arguments[0]));
         theme.click();
         const head = document.activeElement;
@@ -57,15 +57,15 @@ pub(super) fn navigates_by_topic(ctx: &mut TestContext<'_>) -> Result<(), String
         ctx.window.key("Enter")?;
         ctx.window.wait_until("document.activeElement.id === 'gallery'")?;
     }
-    let raft = ctx.window.run(go, &["Raft".into()])?;
+    let raft = ctx.window.run(jump_to_topic, &["Raft".into()])?;
     ensure(
         raft == serde_json::json!(["Raft", true, "raft-election"]),
         format!("unexpected jump target: {raft}"),
     )?;
-    ctx.window.run(go, &["Client histories".into()])?;
+    ctx.window.run(jump_to_topic, &["Client histories".into()])?;
     ctx.window.click("[data-role='own-history']")?;
     let lab = LabPage(ctx);
-    lab.await_open()?;
+    lab.wait_until_open()?;
     lab.0.window.find("[data-role='history-intake'][open]")?;
     let others =
         lab.0.window.find_all("[data-role='history-verdict'], [data-role='history-empty']")?;

@@ -21,7 +21,7 @@ pub(super) fn searches_gallery_and_follows_path(ctx: &mut TestContext<'_>) -> Re
     ctx.window.wait_until(&format!("{shown}.length == 0"))?;
     ctx.window.click(".path li a[href='#gallery=raft-election']")?;
     let lab = LabPage(ctx);
-    lab.await_open()?;
+    lab.wait_until_open()?;
     lab.0.window.wait_until("!location.hash.includes('gallery=') && location.hash.length > 40")?;
     lab.0.window.click("[data-role='next-step']")?;
     lab.0
@@ -34,7 +34,7 @@ pub(super) fn searches_gallery_and_follows_path(ctx: &mut TestContext<'_>) -> Re
 }
 
 /// Simulates dropping a CSV file.
-const DROP: &str = "
+const DROP_CSV: &str = "
     const lines = ['order,tenant,region'];
     for (let row = 0; row < 4000; row++) lines.push(`${row},t${row * 7 % 311},r${row % 3}`);
     const data = new DataTransfer();
@@ -45,10 +45,11 @@ const DROP: &str = "
 pub(super) fn recommends_shard_key(ctx: &mut TestContext<'_>) -> Result<(), String> {
     ctx.open("#choose-key")?;
     ctx.window.click("[data-role='choose-example']")?;
-    let answer = "[data-role='choose-answer'] h2";
-    ctx.window
-        .wait("the result", || Ok((text_of(ctx, answer)? == "Shard by shop_id.").then_some(())))?;
-    ctx.window.run(DROP, &[])?;
+    let recommendation = "[data-role='choose-answer'] h2";
+    ctx.window.wait("the result", || {
+        Ok((text_of(ctx, recommendation)? == "Shard by shop_id.").then_some(()))
+    })?;
+    ctx.window.run(DROP_CSV, &[])?;
     ctx.window.wait("the uploaded table", || {
         let output = text_of(ctx, "[data-role='choose-answer'] caption")?;
         Ok(output.contains("All 4,000 rows of orders.csv").then_some(()))
@@ -72,11 +73,13 @@ pub(super) fn recommends_shard_key(ctx: &mut TestContext<'_>) -> Result<(), Stri
         ctx.window.type_text(content)
     };
     write("tenant 90%, order 10%")?;
-    ctx.window
-        .wait("`tenant` to be recommended", || Ok((text_of(ctx, answer)? == "Shard by tenant.").then_some(())))?;
+    ctx.window.wait("`tenant` to be recommended", || {
+        Ok((text_of(ctx, recommendation)? == "Shard by tenant.").then_some(()))
+    })?;
     write("tenant 10%, order 90%")?;
-    ctx.window
-        .wait("`order` to be recommended", || Ok((text_of(ctx, answer)? == "Shard by order.").then_some(())))?;
+    ctx.window.wait("`order` to be recommended", || {
+        Ok((text_of(ctx, recommendation)? == "Shard by order.").then_some(()))
+    })?;
     ctx.window.click("[aria-label='Sort by Distinct values']")?;
     ctx.window.wait_until("document.querySelector('[aria-sort=ascending]') && !document.querySelector('.chosen tbody tr').classList.contains('best')")?;
     ctx.window.click("[data-role='choose-pairs']")?;
@@ -87,7 +90,10 @@ pub(super) fn recommends_shard_key(ctx: &mut TestContext<'_>) -> Result<(), Stri
     ctx.window.wait("the error message", || {
         Ok(text_of(ctx, ".choose [role='alert']")?.contains("unknown column `shop`").then_some(()))
     })?;
-    ensure(text_of(ctx, answer)? == "Shard by order.", "invalid input cleared the recommendation")?;
+    ensure(
+        text_of(ctx, recommendation)? == "Shard by order.",
+        "invalid input cleared the recommendation",
+    )?;
     // With only a schema, the advisor must say that its inputs are synthetic.
     ctx.window.click(".choose-columns summary")?;
     ctx.window.click("textarea[data-role='choose-columns']")?;
@@ -95,7 +101,7 @@ pub(super) fn recommends_shard_key(ctx: &mut TestContext<'_>) -> Result<(), Stri
         .type_text("CREATE TABLE t (id int PRIMARY KEY, tenant text, price numeric(9, 2))")?;
     ctx.window.click("[data-role='choose-invent']")?;
     ctx.window.wait("a recommendation for synthetic rows", || {
-        let output = text_of(ctx, answer)?;
+        let output = text_of(ctx, recommendation)?;
         Ok(output.starts_with("Assuming the guessed query mix: shard by").then_some(()))
     })
 }

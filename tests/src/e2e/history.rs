@@ -3,7 +3,7 @@
 use super::lab;
 use super::{TestContext, ensure};
 
-pub(super) const STALE: &str = "\
+pub(super) const STALE_READ_SCENARIO: &str = "\
 title    A stale read
 seed     7
 end      9s
@@ -24,24 +24,32 @@ fn text_of(lab: &lab::LabPage<'_, '_>, role: &str) -> Result<String, String> {
 }
 
 fn wait_for_text(lab: &lab::LabPage<'_, '_>, role: &str, content: &str) -> Result<(), String> {
-    lab.until(&format!("{role} to contain {content}"), |lab| Ok(text_of(lab, role)?.contains(content)))
-        .map_err(|error| format!("{error}; found {:?}", text_of(lab, role)))
+    lab.wait_for(&format!("{role} to contain {content}"), |lab| {
+        Ok(text_of(lab, role)?.contains(content))
+    })
+    .map_err(|error| format!("{error}; found {:?}", text_of(lab, role)))
 }
 
 pub(super) fn shows_violation(ctx: &mut TestContext<'_>) -> Result<(), String> {
-    let lab = lab::open(ctx, STALE)?;
+    let lab = lab::open(ctx, STALE_READ_SCENARIO)?;
     lab.0.window.click("[data-role='show-history']")?;
     wait_for_text(&lab, "history-verdict", "not linearizable")?;
     wait_for_text(&lab, "history-reason", "after c1's write of 2 had been acknowledged")?;
     let count = |lab: &lab::LabPage<'_, '_>| {
         Ok::<_, String>(lab.0.window.find_all("[data-role='operation']")?.len())
     };
-    let few = count(&lab)?;
-    ensure(few == 3, format!("expected a counterexample of 3 operations, found {few}"))?;
+    let witness_count = count(&lab)?;
+    ensure(
+        witness_count == 3,
+        format!("expected a counterexample of 3 operations, found {witness_count}"),
+    )?;
     ensure(lab.0.window.find_all(".operation.culprit")?.len() == 1, "nothing is marked")?;
-    ensure(!lab.0.window.find_all(".history-fault")?.is_empty(), "the partition is not marked on the time axis")?;
+    ensure(
+        !lab.0.window.find_all(".history-fault")?.is_empty(),
+        "the partition is not marked on the time axis",
+    )?;
     lab.0.window.click("[data-role='history-all']")?;
-    lab.until("all four operations on the key", |lab| Ok(count(lab)? == 4))?;
+    lab.wait_for("all four operations on the key", |lab| Ok(count(lab)? == 4))?;
     lab.0.window.run("document.querySelector('[data-role=operation]').focus()", &[])?;
     lab.0.window.key("ArrowRight")?;
     wait_for_text(&lab, "history-detail", "Response")?;
@@ -49,7 +57,7 @@ pub(super) fn shows_violation(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let choose = "const field = document.querySelector('[data-role=history-key]');
         field.value = 'y'; field.dispatchEvent(new Event('change', { bubbles: true }));";
     lab.0.window.run(choose, &[])?;
-    lab.until("the other key", |lab| Ok(count(lab)? == 1))?;
+    lab.wait_for("the other key", |lab| Ok(count(lab)? == 1))?;
     lab.0.window.click("[data-role='show-ring']")?;
     lab.0.window.find("[data-role='stage'], .stages").map(drop)
 }
@@ -67,7 +75,7 @@ const UPLOAD_FILE: &str = "const field = document.querySelector('[data-role=hist
     field.dispatchEvent(new Event('change', { bubbles: true }));";
 
 /// A Jepsen log of five clients that ends in a stale read.
-fn log(operations: u32) -> String {
+fn jepsen_log(operations: u32) -> String {
     let mut text = String::new();
     let mut line = |client: u32, kind: &str, value: &str| {
         text.push_str(&format!("INFO  jepsen.util - {client}\t:{kind}\t:{value}\n"));
@@ -88,15 +96,15 @@ fn log(operations: u32) -> String {
 }
 
 pub(super) fn checks_imported_history(ctx: &mut TestContext<'_>) -> Result<(), String> {
-    let lab = lab::open(ctx, super::RING)?;
+    let lab = lab::open(ctx, super::RING_SCENARIO)?;
     lab.0.window.run("document.querySelector('[data-role=show-history]').click()", &[])?;
     lab.0.window.find("[data-role='history-intake']")?;
-    lab.0.window.run(UPLOAD_FILE, &[log(1_700).into()])?;
+    lab.0.window.run(UPLOAD_FILE, &[jepsen_log(1_700).into()])?;
     wait_for_text(&lab, "history-verdict", "not linearizable")?;
     wait_for_text(&lab, "history-reason", "Line 3402: get 1 of client 4")?;
     wait_for_text(&lab, "history-took", "parsed and checked in")?;
-    let took = text_of(&lab, "history-took")?;
-    lab.0.notes.push(format!("1701 operations from a file: {took}"));
+    let timing = text_of(&lab, "history-took")?;
+    lab.0.notes.push(format!("1701 operations from a file: {timing}"));
     lab.0.window.run(
         UPLOAD_FILE,
         &["INFO  jepsen.util - 0\t:invoke\t:read\tnil\nINFO  jepsen.util - 0\t:o".into()],
@@ -109,7 +117,7 @@ pub(super) fn checks_imported_history(ctx: &mut TestContext<'_>) -> Result<(), S
     let drawn = lab.0.window.find_all("[data-role='operation']")?.len();
     ensure(drawn == 2, format!("{drawn} of 2 transactions are drawn"))?;
     lab.0.window.click("[data-role='history-back']")?;
-    lab.until("the imported history to close", |lab| {
+    lab.wait_for("the imported history to close", |lab| {
         Ok(lab.0.window.find_all("[data-role='history-file']")?.is_empty())
     })?;
     lab.0.window.run("document.querySelector('[data-role=history-intake]').open = true", &[])?;

@@ -5,7 +5,7 @@ use super::{TestContext, ensure};
 pub(super) struct LabPage<'a, 'b>(pub(super) &'a mut TestContext<'b>);
 
 impl LabPage<'_, '_> {
-    pub(super) fn await_open(&self) -> Result<(), String> {
+    pub(super) fn wait_until_open(&self) -> Result<(), String> {
         self.0.window.find(".lab [data-role='clock']")?;
         // Panels mount in separate tasks, all queued before this one.
         self.0.window.run_async("await new Promise(resolve => setTimeout(resolve))", &[]).map(drop)
@@ -14,11 +14,13 @@ impl LabPage<'_, '_> {
     pub(super) fn time_micros(&self) -> Result<u64, String> {
         let script = "return document.querySelector('[data-role=clock]').dataset.at";
         let at = self.0.window.run(script, &[])?;
-        at.as_str().and_then(|at| at.parse().ok()).ok_or_else(|| format!("invalid clock value: {at}"))
+        at.as_str()
+            .and_then(|at| at.parse().ok())
+            .ok_or_else(|| format!("invalid clock value: {at}"))
     }
 
     /// The text in the editor.
-    pub(super) fn text(&self) -> Result<String, String> {
+    pub(super) fn scenario_text(&self) -> Result<String, String> {
         let text =
             self.0.window.run("return document.querySelector('.editor-field').value", &[])?;
         Ok(text.as_str().unwrap_or_default().to_owned())
@@ -30,7 +32,7 @@ impl LabPage<'_, '_> {
     }
 
     pub(super) fn pause(&self) -> Result<(), String> {
-        self.until("playback to pause", |lab| {
+        self.wait_for("playback to pause", |lab| {
             if !lab.is_playing()? {
                 return Ok(true);
             }
@@ -42,13 +44,13 @@ impl LabPage<'_, '_> {
     pub(super) fn rewind(&self) -> Result<(), String> {
         self.pause()?;
         self.0.window.click("[data-role='to-start']")?;
-        self.until("the start", |lab| Ok(lab.time_micros()? == 0))
+        self.wait_for("the start", |lab| Ok(lab.time_micros()? == 0))
     }
 
     pub(super) fn select_node(&self, node: &str) -> Result<(), String> {
         self.0
             .window
-            .press(&format!(".lab [data-role='storage'][data-node='{node}'] .node-disk"))?;
+            .click_center(&format!(".lab [data-role='storage'][data-node='{node}'] .node-disk"))?;
         self.0.window.find(&format!("[data-role='node-panel'][data-node='{node}']")).map(drop)
     }
 
@@ -72,32 +74,33 @@ impl LabPage<'_, '_> {
         Ok(output.as_str().is_some_and(|output| output.contains(expected)))
     }
 
-    pub(super) fn until(
+    pub(super) fn wait_for(
         &self,
-        what: &str,
+        description: &str,
         condition: impl Fn(&Self) -> Result<bool, String>,
     ) -> Result<(), String> {
-        self.0.window.wait(what, || Ok(condition(self)?.then_some(())))
+        self.0.window.wait(description, || Ok(condition(self)?.then_some(())))
     }
 
     pub(super) fn wait_for_text(&self, selector: &str, expected: &str) -> Result<(), String> {
         let script = "return [...document.querySelectorAll(arguments[0])].some(it => it.textContent.includes(arguments[1]))";
-        self.until(expected, |lab| {
+        self.wait_for(expected, |lab| {
             Ok(lab.0.window.run(script, &[selector.into(), expected.into()])? == true)
         })
     }
 
     /// Moves the focus to a control, and presses a key.
-    pub(super) fn key_on(&self, selector: &str, key: &str) -> Result<(), String> {
+    pub(super) fn focus_and_press(&self, selector: &str, key: &str) -> Result<(), String> {
         self.0.window.find(selector)?;
         self.0.window.run("document.querySelector(arguments[0]).focus()", &[selector.into()])?;
         self.0.window.key(key)
     }
 
-    pub(super) fn until_text_has(&self, expected: &str) -> Result<(), String> {
-        let seen = self
-            .until(&format!("{expected:?} in the text"), |lab| Ok(lab.text()?.contains(expected)));
-        seen.map_err(|error| format!("{error}; the text is {:?}", self.text()))
+    pub(super) fn wait_for_scenario_text(&self, expected: &str) -> Result<(), String> {
+        let result = self.wait_for(&format!("{expected:?} in the text"), |lab| {
+            Ok(lab.scenario_text()?.contains(expected))
+        });
+        result.map_err(|error| format!("{error}; the text is {:?}", self.scenario_text()))
     }
 
     pub(super) fn expand_section(&self, name: &str) -> Result<(), String> {
@@ -125,8 +128,11 @@ pub(super) fn open_with_params<'a, 'b>(
     let link = shardlab::session::encode_link(text);
     ctx.open(&format!("#{link}&at=0{params}"))?;
     let lab = LabPage(ctx);
-    lab.await_open()?;
+    lab.wait_until_open()?;
     lab.rewind()?;
-    ensure(lab.text()?.trim() == text.trim(), "the editor does not show the linked scenario")?;
+    ensure(
+        lab.scenario_text()?.trim() == text.trim(),
+        "the editor does not show the linked scenario",
+    )?;
     Ok(lab)
 }

@@ -3,38 +3,40 @@
 use shardlab::session::encode_link;
 
 use super::lab::{self, LabPage};
-use super::{RING, TestContext, ensure};
+use super::{RING_SCENARIO, TestContext, ensure};
 
 pub(super) fn opens_at_linked_time(ctx: &mut TestContext<'_>) -> Result<(), String> {
-    ctx.open(&format!("#{}&at=1500000&sel=n2", encode_link(RING)))?;
+    ctx.open(&format!("#{}&at=1500000&sel=n2", encode_link(RING_SCENARIO)))?;
     let lab = LabPage(ctx);
-    lab.await_open()?;
-    lab.until("the linked time", |lab| Ok(lab.time_micros()? == 1_500_000))?;
+    lab.wait_until_open()?;
+    lab.wait_for("the linked time", |lab| Ok(lab.time_micros()? == 1_500_000))?;
     ensure(!lab.is_playing()?, "a link with a time should open paused")?;
-    lab.until("the linked scenario", |lab| Ok(lab.text()?.trim() == RING.trim()))
+    lab.wait_for("the linked scenario", |lab| {
+        Ok(lab.scenario_text()?.trim() == RING_SCENARIO.trim())
+    })
 }
 
 pub(super) fn shares_and_survives_a_reload(ctx: &mut TestContext<'_>) -> Result<(), String> {
-    let lab = lab::open(ctx, RING)?;
-    lab.0.window.press(".lanes")?;
-    lab.until("the seek to finish", |lab| Ok(lab.time_micros()? > 0))?;
+    let lab = lab::open(ctx, RING_SCENARIO)?;
+    lab.0.window.click_center(".lanes")?;
+    lab.wait_for("the seek to finish", |lab| Ok(lab.time_micros()? > 0))?;
     lab.select_node("n3")?;
     lab.0.window.click("[data-role='node-panel'] [data-role='crash']")?;
-    lab.until_text_has("crash n3")?;
+    lab.wait_for_scenario_text("crash n3")?;
     lab.0.window.click("[data-role='share']")?;
     let notice = lab.0.window.find("[data-role='notice']")?;
     let content = lab.0.window.text(&notice)?;
     ensure(content.to_lowercase().contains("link"), format!("sharing says {content:?}"))?;
-    let (text, moment) = (lab.text()?, lab.time_micros()?);
+    let (text, time) = (lab.scenario_text()?, lab.time_micros()?);
     lab.0.window.reload()?;
-    lab.await_open()?;
-    lab.until("the same text after a reload", |lab| Ok(lab.text()? == text))?;
-    lab.until("the same time after a reload", |lab| Ok(lab.time_micros()? == moment))
+    lab.wait_until_open()?;
+    lab.wait_for("the same text after a reload", |lab| Ok(lab.scenario_text()? == text))?;
+    lab.wait_for("the same time after a reload", |lab| Ok(lab.time_micros()? == time))
 }
 
 pub(super) fn reports_damaged_link(ctx: &mut TestContext<'_>) -> Result<(), String> {
-    let whole = encode_link(RING);
-    let damaged: String = whole.chars().take(whole.len() * 2 / 3).collect();
+    let link = encode_link(RING_SCENARIO);
+    let damaged: String = link.chars().take(link.len() * 2 / 3).collect();
     let cases = [
         (damaged.as_str(), "The editor shows the part that could be recovered."),
         ("9.what-is-this", "a newer version of Shardlab. Ask the sender"),
@@ -44,16 +46,21 @@ pub(super) fn reports_damaged_link(ctx: &mut TestContext<'_>) -> Result<(), Stri
         ctx.open(&format!("#{broken}"))?;
         ctx.window.find("[data-role='notice'] p")?;
         let lab = LabPage(ctx);
-        ensure(lab.notice_contains(content)?, format!("the notice for {broken:?} does not contain {content:?}"))?;
+        ensure(
+            lab.notice_contains(content)?,
+            format!("the notice for {broken:?} does not contain {content:?}"),
+        )?;
     }
     Ok(())
 }
 
-pub(super) fn embedded_view_hides_header_and_editor(ctx: &mut TestContext<'_>) -> Result<(), String> {
-    ctx.open(&format!("?embed=1#{}&at=1500000", encode_link(RING)))?;
+pub(super) fn embedded_view_hides_header_and_editor(
+    ctx: &mut TestContext<'_>,
+) -> Result<(), String> {
+    ctx.open(&format!("?embed=1#{}&at=1500000", encode_link(RING_SCENARIO)))?;
     ctx.window.find(".lab.embed")?;
     let lab = LabPage(ctx);
-    lab.until("the linked time", |lab| Ok(lab.time_micros()? == 1_500_000))?;
+    lab.wait_for("the linked time", |lab| Ok(lab.time_micros()? == 1_500_000))?;
     ensure(!lab.is_playing()?, "an embedded page opens paused")?;
     ensure(
         lab.0.window.find_all(".header, .editor")?.is_empty(),

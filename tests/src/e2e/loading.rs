@@ -5,13 +5,13 @@ use std::time::Duration;
 use shardlab::session::encode_link;
 
 use super::lab::LabPage;
-use super::{RING, TestContext, ensure};
+use super::{RING_SCENARIO, TestContext, ensure};
 use crate::static_server::{FAULT_PREFIX, GO_OFFLINE, GO_ONLINE, REDEPLOY};
 use crate::webdriver::Engine;
 
 const LOADER_STATUS: &str = "document.getElementById('shell-said')?.textContent ?? ''";
 
-const OF_EACH_LAB: [&str; 11] = [
+const SCENARIO_PER_LAB: [&str; 11] = [
     "raft-election",
     "quorum-levels",
     "ids-snowflake-limit",
@@ -25,7 +25,7 @@ const OF_EACH_LAB: [&str; 11] = [
     "paper-eight-to-nine",
 ];
 
-const STARTS: u32 = 20;
+const STARTUP_ATTEMPTS: u32 = 20;
 
 impl TestContext<'_> {
     /// Opens the page with a fault injected into files whose names end in `files`.
@@ -33,10 +33,10 @@ impl TestContext<'_> {
         &mut self,
         fault: &str,
         files: &str,
-        state: &str,
+        url_suffix: &str,
     ) -> Result<(), String> {
         self.reset()?;
-        self.window.navigate(&self.host_url(&format!("{FAULT_PREFIX}{fault}/{files}/{state}")))
+        self.window.navigate(&self.host_url(&format!("{FAULT_PREFIX}{fault}/{files}/{url_suffix}")))
     }
 
     pub(super) fn wait_for_status(&self, content: &str) -> Result<(), String> {
@@ -59,22 +59,22 @@ pub(super) fn shows_progress(ctx: &mut TestContext<'_>) -> Result<(), String> {
 
 /// Detects intermittent hangs at startup.
 pub(super) fn starts_repeatedly(ctx: &mut TestContext<'_>) -> Result<(), String> {
-    for start in 1..=STARTS {
-        ctx.open("").map_err(|error| format!("start {start} of {STARTS}: {error}"))?;
+    for start in 1..=STARTUP_ATTEMPTS {
+        ctx.open("").map_err(|error| format!("start {start} of {STARTUP_ATTEMPTS}: {error}"))?;
     }
     Ok(())
 }
 
 pub(super) fn every_lab_plays(ctx: &mut TestContext<'_>) -> Result<(), String> {
-    for name in OF_EACH_LAB {
+    for name in SCENARIO_PER_LAB {
         ctx.open(&format!("#gallery={name}"))?;
         let lab = LabPage(ctx);
-        lab.await_open()?;
+        lab.wait_until_open()?;
         // Some scenarios autoplay.
         if !lab.is_playing()? {
             lab.0.window.click("[data-role='play']")?;
         }
-        lab.until("the clock to advance", |lab| Ok(lab.time_micros()? > 0))?;
+        lab.wait_for("the clock to advance", |lab| Ok(lab.time_micros()? > 0))?;
     }
     Ok(())
 }
@@ -94,19 +94,22 @@ pub(super) fn reports_load_errors(ctx: &mut TestContext<'_>) -> Result<(), Strin
         ("dropped", "wasm", dropped),
         ("delayed", "js", "No data received"),
     ];
-    let link = encode_link(RING);
+    let link = encode_link(RING_SCENARIO);
     for (fault, files, content) in cases {
         ctx.open_with_fault(fault, files, &format!("#{link}"))?;
         ctx.wait_for_status(content).map_err(|error| format!("{fault} {files}: {error}"))?;
         if fault == "delayed" {
             // A delayed download still completes.
-            LabPage(ctx).await_open()?;
+            LabPage(ctx).wait_until_open()?;
             continue;
         }
         ctx.window.find(".shell-load button")?;
         let recovered = "return document.querySelector('.shell-load textarea')?.value";
         let recovered = ctx.window.run(recovered, &[])?;
-        ensure(recovered == RING, format!("{fault} {files}: wrong scenario recovered from the link: {recovered}"))?;
+        ensure(
+            recovered == RING_SCENARIO,
+            format!("{fault} {files}: wrong scenario recovered from the link: {recovered}"),
+        )?;
     }
     Ok(())
 }
@@ -120,32 +123,32 @@ pub(super) fn works_offline_and_updates(ctx: &mut TestContext<'_>) -> Result<(),
     }
     ctx.window.wait_until("navigator.serviceWorker.controller")?;
     let host = |path: &str| ctx.host_url(path);
-    let (off, on, renew) = (host(GO_OFFLINE), host(GO_ONLINE), host(REDEPLOY));
+    let (go_offline, go_online, redeploy) = (host(GO_OFFLINE), host(GO_ONLINE), host(REDEPLOY));
     let fetch = "await fetch(arguments[0])";
     let build = "return document.querySelector('link[rel=engine]').dataset.build";
     let first = ctx.window.run(build, &[])?;
-    ctx.window.run_async(fetch, &[off.into()])?;
-    let link = encode_link(RING);
+    ctx.window.run_async(fetch, &[go_offline.into()])?;
+    let link = encode_link(RING_SCENARIO);
     let offline = ctx.window.navigate(&format!("{}?x#{link}", ctx.address)).and_then(|()| {
         let lab = LabPage(ctx);
-        lab.await_open()?;
-        lab.until_text_has("Four nodes")?;
+        lab.wait_until_open()?;
+        lab.wait_for_scenario_text("Four nodes")?;
         lab.0.window.click(".wordmark")?;
         lab.0.window.find(".card-measured strong").map(drop)
     });
     // The next load must switch to the new build atomically.
-    ctx.window.run_async(fetch, &[renew.into()])?;
-    let renewed = ctx.reopen("").and_then(|()| {
+    ctx.window.run_async(fetch, &[redeploy.into()])?;
+    let updated = ctx.reopen("").and_then(|()| {
         let second = ctx.window.run(build, &[])?;
         ensure(first != second, format!("the page still runs build {first}"))?;
         ctx.window.find(".hero [data-role=storage]").map(drop)
     });
-    ctx.window.run_async(fetch, &[on.into()])?;
-    offline.and(renewed)
+    ctx.window.run_async(fetch, &[go_online.into()])?;
+    offline.and(updated)
 }
 
 pub(super) fn releases_memory(ctx: &mut TestContext<'_>) -> Result<(), String> {
-    let lab = super::lab::open(ctx, RING)?;
+    let lab = super::lab::open(ctx, RING_SCENARIO)?;
     let window = &lab.0.window;
     // Grow the heap by about 200 MB, as a run of a million events would.
     let grow = "(await wasmBindings.default()).memory.grow(3000); window.isOld = true;
@@ -159,28 +162,31 @@ pub(super) fn releases_memory(ctx: &mut TestContext<'_>) -> Result<(), String> {
 
 pub(super) fn enforces_csp(ctx: &mut TestContext<'_>) -> Result<(), String> {
     ctx.open("")?;
-    let refused = "const refused = [];
+    let violations = "const refused = [];
         document.addEventListener('securitypolicyviolation', it => refused.push(it.violatedDirective));
         const script = document.createElement('script');
         script.textContent = 'window.ran = true';
         document.body.append(script);
         await new Promise(resolve => setTimeout(resolve, 200));
         return [window.ran ?? false, refused.length]";
-    let refused = ctx.window.run_async(refused, &[])?;
-    ensure(refused == serde_json::json!([false, 1]), format!("the inline script was not blocked: {refused}"))?;
+    let violations = ctx.window.run_async(violations, &[])?;
+    ensure(
+        violations == serde_json::json!([false, 1]),
+        format!("the inline script was not blocked: {violations}"),
+    )?;
     if ctx.window.engine != Engine::Chromium {
         return Ok(());
     }
     // Only Chromium exposes violations that precede the listener.
     drop(ctx.window.console());
     for text in [
-        RING,
+        RING_SCENARIO,
         super::raft::RAFT_SCENARIO,
         super::placement::PLACEMENT_SCENARIO,
-        super::history::STALE,
+        super::history::STALE_READ_SCENARIO,
     ] {
         ctx.open(&format!("#{}", encode_link(text)))?;
-        LabPage(ctx).await_open()?;
+        LabPage(ctx).wait_until_open()?;
         std::thread::sleep(Duration::from_millis(500));
         let output = ctx.window.console();
         let output: Vec<_> =

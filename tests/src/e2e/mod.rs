@@ -141,7 +141,7 @@ const OTHER_FLOWS: &[Flow] = flows![
 ];
 
 /// The default test scenario: a small ring under traffic for five seconds.
-const RING: &str = "\
+const RING_SCENARIO: &str = "\
 title    Four nodes
 summary  A small ring under traffic.
 seed     7
@@ -191,9 +191,9 @@ impl<'a> TestContext<'a> {
     }
 
     /// Opens the page with cleared storage. `url_suffix` is appended to the base URL.
-    pub fn open(&mut self, state: &str) -> Result<(), String> {
+    pub fn open(&mut self, url_suffix: &str) -> Result<(), String> {
         self.reset()?;
-        self.reopen(state)
+        self.reopen(url_suffix)
     }
 
     fn host_url(&self, path: &str) -> String {
@@ -218,10 +218,10 @@ impl<'a> TestContext<'a> {
     }
 
     /// Opens the page, keeping storage and caches.
-    fn reopen(&mut self, state: &str) -> Result<(), String> {
+    fn reopen(&mut self, url_suffix: &str) -> Result<(), String> {
         // A fragment change alone does not reload, so go through a blank page.
         self.go_blank()?;
-        self.window.navigate(&format!("{}{state}", self.address))?;
+        self.window.navigate(&format!("{}{url_suffix}", self.address))?;
         self.window.wait_until("window.wasmBindings")?;
         self.page_started = true;
         Ok(())

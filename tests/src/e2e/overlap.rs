@@ -55,27 +55,27 @@ pub(super) fn text_does_not_overlap(ctx: &mut TestContext<'_>) -> Result<(), Str
         Engine::Firefox | Engine::WebKit => &CROSS_BROWSER_SAMPLES,
     };
     ctx.reset()?;
-    let mut found = Vec::new();
+    let mut overlaps = Vec::new();
     let mut files = paths::files(&paths::root().join("static/scenarios"));
     let name = |file: &Path| file.file_stem().unwrap_or_default().to_string_lossy().into_owned();
     files.retain(|file| all || samples.contains(&&*name(file)));
     ensure(all || files.len() == samples.len(), "a sampled scenario no longer exists")?;
-    for (at, file) in files.iter().enumerate() {
+    for (index, file) in files.iter().enumerate() {
         let name = name(file);
         let end = parse(LABS, &paths::read(file)?).0.end.unwrap_or(Time(10_000_000));
         let widths: Vec<u32> = WIDTHS
             .into_iter()
             .cycle()
-            .skip(at * WIDTHS_PER_SCENARIO % WIDTHS.len())
+            .skip(index * WIDTHS_PER_SCENARIO % WIDTHS.len())
             .take(width_count)
             .collect();
         let args = [json!(ctx.address), json!(name), json!(end.0 / 2), json!(widths)];
         let pairs = ctx.window.run_async(FIND_OVERLAPS, &args)?;
         ctx.page_started = true;
-        found.extend(pairs.as_array().into_iter().flatten().map(ToString::to_string));
+        overlaps.extend(pairs.as_array().into_iter().flatten().map(ToString::to_string));
     }
     ensure(
-        found.is_empty(),
-        format!("{} overlapping text pairs:\n{}", found.len(), found.join("\n")),
+        overlaps.is_empty(),
+        format!("{} overlapping text pairs:\n{}", overlaps.len(), overlaps.join("\n")),
     )
 }

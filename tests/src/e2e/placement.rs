@@ -13,7 +13,7 @@ place    d: jump, 4 nodes
 load     2000 keys \"user:{n}\"
 ";
 
-const FILE: &str = "\
+const KEY_FILE_SCENARIO: &str = "\
 title    From a file
 seed     7
 place    a: jump, 4 nodes
@@ -21,7 +21,7 @@ load     file \"users.csv\" column \"user id\"
 ";
 
 /// Rebalances repeatedly, which takes seconds to compute.
-const LONG: &str = "\
+const SLOW_SCENARIO: &str = "\
 title    Slow rebalancing
 seed     7
 end      9s
@@ -48,33 +48,35 @@ pub(super) fn dragging_adds_and_removes_nodes(ctx: &mut TestContext<'_>) -> Resu
     ensure(drawn == 4, format!("expected 4 placement diagrams, found {drawn}"))?;
     let ring = "[data-cluster='0'] [data-role='survey-ground']";
     lab.0.window.run(DRAG, &["[data-role='add-node']".into(), ring.into()])?;
-    lab.until_text_has("join n5\n")?;
-    lab.until("n5 everywhere", |lab| {
+    lab.wait_for_scenario_text("join n5\n")?;
+    lab.wait_for("n5 everywhere", |lab| {
         Ok(lab.0.window.find_all("[data-role='survey-node'][data-node$='.n5']")?.len() == 4)
     })?;
     let node = "[data-role='survey-node'][data-node='a.n2']";
     lab.0.window.run(DRAG, &[node.into(), "".into(), 2.into(), 2.into()])?;
-    lab.until_text_has("leave n2")?;
-    lab.until("n2 to be gone", |lab| {
+    lab.wait_for_scenario_text("leave n2")?;
+    lab.wait_for("n2 to be gone", |lab| {
         Ok(lab.0.window.find_all("[data-role='survey-node'][data-node$='.n2']")?.is_empty())
     })
 }
 
 /// Returns an element's centre and width.
-const MIDDLE: &str = "const box = document.querySelector(arguments[0]).getBoundingClientRect();
+const MEASURE_ELEMENT: &str =
+    "const box = document.querySelector(arguments[0]).getBoundingClientRect();
     return [box.left + box.width / 2, box.top + box.height / 2, box.width];";
 
 pub(super) fn supports_touch(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, "seed 7\nplace a: ring, 6 nodes, 20 vnodes\nload 500 keys\n")?;
     let ring = "[data-role='survey-ground']";
     lab.0.window.find(ring)?;
-    let place = |selector: &str| -> Result<[f64; 3], String> {
-        let found = lab.0.window.run(MIDDLE, &[selector.into()])?;
-        let number = |at: usize| found[at].as_f64().ok_or_else(|| format!("invalid bounds: {found}"));
+    let measure = |selector: &str| -> Result<[f64; 3], String> {
+        let found = lab.0.window.run(MEASURE_ELEMENT, &[selector.into()])?;
+        let number =
+            |at: usize| found[at].as_f64().ok_or_else(|| format!("invalid bounds: {found}"));
         Ok([number(0)?, number(1)?, number(2)?])
     };
-    let [x, y, width] = place(ring)?;
-    let along = |from: (f64, f64), to: (f64, f64)| -> Vec<(f64, f64)> {
+    let [x, y, width] = measure(ring)?;
+    let drag_path = |from: (f64, f64), to: (f64, f64)| -> Vec<(f64, f64)> {
         let at = |step: f64| (from.0 + (to.0 - from.0) * step, from.1 + (to.1 - from.1) * step);
         (0..=8).map(|step| at(f64::from(step) / 8.0)).collect()
     };
@@ -84,9 +86,10 @@ pub(super) fn supports_touch(ctx: &mut TestContext<'_>) -> Result<(), String> {
     lab.0.window.run(listen, &[])?;
     // Pinch vertically, where the browser would otherwise scroll.
     let (near, far) = (width * 0.1, width * 0.45);
-    let apart = [along((x, y - near), (x, y - far)), along((x, y + near), (x, y + far))];
-    let tried = lab.0.window.touch(&apart);
-    if tried.is_err() || lab.0.window.run("return touched", &[])? == 0 {
+    let pinch_out =
+        [drag_path((x, y - near), (x, y - far)), drag_path((x, y + near), (x, y + far))];
+    let touch_result = lab.0.window.touch(&pinch_out);
+    if touch_result.is_err() || lab.0.window.run("return touched", &[])? == 0 {
         lab.0.notes.push("skipped: this driver does not support touch input".to_owned());
         return Ok(());
     }
@@ -94,54 +97,56 @@ pub(super) fn supports_touch(ctx: &mut TestContext<'_>) -> Result<(), String> {
         let script = "return parseFloat(document.querySelector('[data-role=zoom]').textContent)";
         Ok(lab.0.window.run(script, &[])?.as_f64().unwrap_or(1.0))
     };
-    lab.until("the ring to zoom in", |lab| Ok(zoom(lab)? >= 3.0))?;
-    let together = [along((x - far, y), (x - near, y)), along((x + far, y), (x + near, y))];
+    lab.wait_for("the ring to zoom in", |lab| Ok(zoom(lab)? >= 3.0))?;
+    let pinch_in = [drag_path((x - far, y), (x - near, y)), drag_path((x + far, y), (x + near, y))];
     for _ in 0..3 {
-        lab.0.window.touch(&together)?;
+        lab.0.window.touch(&pinch_in)?;
     }
-    lab.until("the ring to zoom out", |lab| Ok(zoom(lab)? < 1.5))?;
-    let [node_x, node_y, _] = place("[data-role='survey-node'][data-node='a.n2'] .node-disk")?;
-    lab.0.window.touch(&[along((node_x, node_y), (4.0, node_y))])?;
-    lab.until_text_has("leave n2")?;
+    lab.wait_for("the ring to zoom out", |lab| Ok(zoom(lab)? < 1.5))?;
+    let [node_x, node_y, _] = measure("[data-role='survey-node'][data-node='a.n2'] .node-disk")?;
+    lab.0.window.touch(&[drag_path((node_x, node_y), (4.0, node_y))])?;
+    lab.wait_for_scenario_text("leave n2")?;
     let cancelled = lab.0.window.run("return cancelled", &[])?;
     ensure(cancelled == 0, format!("the browser cancelled {cancelled} touch pointers"))
 }
 
 pub(super) fn rewind_cancels_pending_seek(ctx: &mut TestContext<'_>) -> Result<(), String> {
-    let lab = lab::open(ctx, LONG)?;
-    let waits = |lab: &lab::LabPage<'_, '_>| {
+    let lab = lab::open(ctx, SLOW_SCENARIO)?;
+    let is_preparing = |lab: &lab::LabPage<'_, '_>| {
         Ok(!lab.0.window.find_all("[data-role='preparing']")?.is_empty())
     };
-    lab.until("the start", |lab| waits(lab).map(|waits| !waits))?;
+    lab.wait_for("the start", |lab| is_preparing(lab).map(|is_preparing| !is_preparing))?;
     // Seeking to the end is slow; rewinding must not wait for it.
     lab.0.window.run("document.querySelector('[data-role=playhead]').focus()", &[])?;
     lab.0.window.key("End")?;
-    lab.until("the progress indicator", waits)?;
+    lab.wait_for("the progress indicator", is_preparing)?;
     lab.0.window.click("[data-role='to-start']")?;
-    lab.until("the progress indicator to disappear", |lab| waits(lab).map(|waits| !waits))
+    lab.wait_for("the progress indicator to disappear", |lab| {
+        is_preparing(lab).map(|is_preparing| !is_preparing)
+    })
 }
 
 pub(super) fn compares_strategies(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, PLACEMENT_SCENARIO)?;
     lab.0.window.click("[data-role='compare-start']")?;
-    lab.until("a row for each strategy", |lab| {
+    lab.wait_for("a row for each strategy", |lab| {
         Ok(lab.0.window.find_all(".compare-table tbody tr")?.len() == 4)
     })?;
     let filled = "return [...document.querySelectorAll('.compare-table td')].every((cell) => cell.textContent)";
     ensure(lab.0.window.run(filled, &[])? == true, "a cell is empty")?;
     let first = "document.querySelector('.compare-table tbody tr').dataset.survey";
     lab.0.window.run("document.querySelectorAll('[data-role=compare-sort]')[6].click()", &[])?;
-    lab.until("the rows to sort by memory", |lab| {
+    lab.wait_for("the rows to sort by memory", |lab| {
         Ok(lab.0.window.run(&format!("return {first}"), &[])? == "d")
     })?;
-    let taken = "
+    let export_markdown = "
         const create = URL.createObjectURL;
         URL.createObjectURL = (blob) => { blob.text().then((text) => (window.exported = text)); return create.call(URL, blob); };
         document.querySelector('[data-role=compare-markdown]').click();";
-    lab.0.window.run(taken, &[])?;
+    lab.0.window.run(export_markdown, &[])?;
     lab.0.window.wait_until("(window.exported || '').startsWith('| name | strategy |')")?;
     lab.0.window.click("[data-role='compare-all']")?;
-    lab.until_text_has("place    maglev: maglev")
+    lab.wait_for_scenario_text("place    maglev: maglev")
 }
 
 pub(super) fn looks_up_key_owner(ctx: &mut TestContext<'_>) -> Result<(), String> {
@@ -149,12 +154,14 @@ pub(super) fn looks_up_key_owner(ctx: &mut TestContext<'_>) -> Result<(), String
     lab.expand_section("where")?;
     lab.0.window.click("[data-role='where-key']")?;
     lab.0.window.type_text("user:42")?;
-    lab.until("the key's owners", |lab| {
+    lab.wait_for("the key's owners", |lab| {
         Ok(lab.0.window.find_all("[data-role='where-one']")?.len() == 9)
     })?;
-    let same = "const owner = document.querySelector(`[data-role=where-one][data-rule=a]`).dataset.owner;
+    let owners_match = "const owner = document.querySelector(`[data-role=where-one][data-rule=a]`).dataset.owner;
         return !!owner && document.querySelector('[data-cluster=\"0\"] [data-role=key-mark]')?.dataset.owner === owner";
-    lab.until("the same owner on the stage", |lab| Ok(lab.0.window.run(same, &[])? == true))
+    lab.wait_for("the same owner on the stage", |lab| {
+        Ok(lab.0.window.run(owners_match, &[])? == true)
+    })
 }
 
 const UPLOAD_FILE: &str = "
@@ -165,26 +172,27 @@ const UPLOAD_FILE: &str = "
     field.dispatchEvent(new Event('change', { bubbles: true }));";
 
 pub(super) fn imports_and_caches_key_file(ctx: &mut TestContext<'_>) -> Result<(), String> {
-    let lab = lab::open(ctx, FILE)?;
+    let lab = lab::open(ctx, KEY_FILE_SCENARIO)?;
     lab.0.window.run("caches.delete('shardlab-files')", &[])?;
     lab.0.window.find("[data-role='missing-file']")?;
     lab.0.window.run(UPLOAD_FILE, &["".into()])?;
-    lab.until("the empty-file notice", |lab| notice_contains(lab, "is empty"))?;
+    lab.wait_for("the empty-file notice", |lab| notice_contains(lab, "is empty"))?;
     lab.0
         .window
         .run(UPLOAD_FILE, &["id,user id\n1,ann\n2,\"bob, \"\"the\n2nd\"\"\"\n3,carol\n".into()])?;
-    lab.until("the import notice", |lab| notice_contains(lab, "3 keys"))?;
-    lab.until("the missing-file prompt to close", |lab| {
+    lab.wait_for("the import notice", |lab| notice_contains(lab, "3 keys"))?;
+    lab.wait_for("the missing-file prompt to close", |lab| {
         Ok(lab.0.window.find_all("[data-role='missing-file']")?.is_empty())
     })?;
     lab.0.window.reload()?;
-    lab.await_open()?;
+    lab.wait_until_open()?;
     // Some drivers lose Cache Storage on reload.
     let cached = lab.0.window.run_async(HAS_CACHED_FILE, &[])? == true;
-    let seen =
+    let shows_keys =
         "return document.querySelector('[data-role=survey]')?.textContent.includes('3 keys')";
     if cached {
-        return lab.until("the cached file", |lab| Ok(lab.0.window.run(seen, &[])? == true));
+        return lab
+            .wait_for("the cached file", |lab| Ok(lab.0.window.run(shows_keys, &[])? == true));
     }
     lab.0.notes.push("this driver loses Cache Storage on reload".to_owned());
     lab.0.window.find("[data-role='missing-file']").map(drop)
@@ -205,11 +213,11 @@ pub(super) fn switches_key_column(ctx: &mut TestContext<'_>) -> Result<(), Strin
         &[format!("id,tenant\n{}", rows.concat()).into()],
     )?;
     // All rows share one tenant, so with four nodes the peak-to-mean load is 4.
-    for (place, column, balance) in [(2, "tenant", "4"), (1, "id", "1.")] {
-        let button = format!("[data-role='columns'] button:nth-of-type({place})");
+    for (position, column, balance) in [(2, "tenant", "4"), (1, "id", "1.")] {
+        let button = format!("[data-role='columns'] button:nth-of-type({position})");
         window.find(&button)?;
         window.run("document.querySelector(arguments[0]).click()", &[button.as_str().into()])?;
-        lab.until_text_has(&format!("column \"{column}\""))?;
+        lab.wait_for_scenario_text(&format!("column \"{column}\""))?;
         window.find(&format!("{button}[aria-pressed='true']"))?;
         let cell = "document.querySelector('[data-role=curves] [data-value=\"3\"] td')";
         window.wait_until(&format!("{cell}?.textContent.startsWith('{balance}')"))?;
@@ -229,8 +237,11 @@ pub(super) fn id_card_is_not_clipped(ctx: &mut TestContext<'_>) -> Result<(), St
         // The card grows as nodes generate their first IDs, so measure it paused and complete.
         ctx.open("#gallery=ids-shard-inside&at=3000000")?;
         ctx.window.find("[data-sheet='ids']:first-child .latest li:nth-child(8)")?;
-        let cut = ctx.window.run(overflow, &[])?.as_f64().unwrap_or(f64::NAN);
-        ensure(cut <= 0.0, format!("at width {width}, {cut} pixels of the card are cut off"))?;
+        let clipped_px = ctx.window.run(overflow, &[])?.as_f64().unwrap_or(f64::NAN);
+        ensure(
+            clipped_px <= 0.0,
+            format!("at width {width}, {clipped_px} pixels of the card are cut off"),
+        )?;
     }
     ctx.window.resize(1400, 900)
 }
@@ -249,31 +260,31 @@ pub(super) fn supports_keyboard(ctx: &mut TestContext<'_>) -> Result<(), String>
     let lab = lab::open(ctx, PLACEMENT_SCENARIO)?;
     lab.0.window.run("document.querySelector('[data-role=add-node]').focus()", &[])?;
     lab.0.window.key("Enter")?;
-    lab.until_text_has("join n5\n")?;
+    lab.wait_for_scenario_text("join n5\n")?;
     let node = "document.querySelector(\"[data-role=survey-node][data-node='a.n3']\").focus()";
     lab.0.window.run(node, &[])?;
     lab.0.window.key("Enter")?;
     lab.0.window.find("[data-role='holding-panel'][data-node='a.n3']")?;
     lab.0.window.run("document.querySelector('[data-role=weight]').focus()", &[])?;
     lab.0.window.key("ArrowRight")?;
-    lab.until_text_has("weight n3 1.25")?;
+    lab.wait_for_scenario_text("weight n3 1.25")?;
     lab.0.window.run("document.querySelector('[data-role=survey-walk]').focus()", &[])?;
     let script =
         "return document.querySelector('[data-role=survey-walk]').getAttribute('aria-valuetext')";
     let value_text = |lab: &lab::LabPage<'_, '_>| {
         lab.0.window.run(script, &[]).map(|content| content.to_string())
     };
-    lab.until("a key's owner and replicas", |lab| {
+    lab.wait_for("a key's owner and replicas", |lab| {
         let content = value_text(lab)?;
         Ok(content.contains(" of the ring, on n") && content.contains("replicas on n"))
     })?;
     let first = value_text(&lab)?;
     lab.0.window.key("ArrowRight")?;
-    lab.until("the next key", |lab| Ok(value_text(lab)? != first))?;
+    lab.wait_for("the next key", |lab| Ok(value_text(lab)? != first))?;
     lab.0.window.find("[data-cluster='0'] [data-role='key-mark']")?;
     lab.0.window.run("document.querySelector('[data-role=vnodes]').focus()", &[])?;
     lab.0.window.key("ArrowRight")?;
-    lab.until_text_has("50 vnodes")
+    lab.wait_for_scenario_text("50 vnodes")
 }
 
 pub(super) fn decodes_id(ctx: &mut TestContext<'_>) -> Result<(), String> {
@@ -281,6 +292,6 @@ pub(super) fn decodes_id(ctx: &mut TestContext<'_>) -> Result<(), String> {
     lab.expand_section("ids")?;
     lab.0.window.click("[data-role='id']")?;
     lab.0.window.type_text("1541815603606036480")?;
-    let named = "return document.querySelector('[data-role=id-reading]')?.textContent.includes('2022-06-28')";
-    lab.until("the decoded timestamp", |lab| Ok(lab.0.window.run(named, &[])? == true))
+    let shows_date = "return document.querySelector('[data-role=id-reading]')?.textContent.includes('2022-06-28')";
+    lab.wait_for("the decoded timestamp", |lab| Ok(lab.0.window.run(shows_date, &[])? == true))
 }

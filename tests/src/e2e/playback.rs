@@ -1,12 +1,12 @@
 //! Playback: play, pause, step and seek.
 
 use super::lab::{self, LabPage};
-use super::{RING, TestContext, ensure};
+use super::{RING_SCENARIO, TestContext, ensure};
 
 pub(super) fn plays_and_pauses(ctx: &mut TestContext<'_>) -> Result<(), String> {
-    let lab = lab::open(ctx, RING)?;
+    let lab = lab::open(ctx, RING_SCENARIO)?;
     lab.0.window.click("[data-role='play']")?;
-    lab.until("the clock to advance", |lab| Ok(lab.time_micros()? > 0))?;
+    lab.wait_for("the clock to advance", |lab| Ok(lab.time_micros()? > 0))?;
     lab.pause()?;
     let paused_at = lab.time_micros()?;
     std::thread::sleep(std::time::Duration::from_millis(300));
@@ -14,38 +14,38 @@ pub(super) fn plays_and_pauses(ctx: &mut TestContext<'_>) -> Result<(), String> 
 }
 
 pub(super) fn steps_by_event_and_message(ctx: &mut TestContext<'_>) -> Result<(), String> {
-    let lab = lab::open(ctx, RING)?;
+    let lab = lab::open(ctx, RING_SCENARIO)?;
     for _ in 0..5 {
         lab.0.window.click("[data-role='step-message']")?;
     }
-    lab.until("the fifth message", |lab| Ok(lab.time_micros()? > 0))?;
+    lab.wait_for("the fifth message", |lab| Ok(lab.time_micros()? > 0))?;
     let at = lab.time_micros()?;
     lab.0.window.click("[data-role='step-event']")?;
-    lab.until("the next event", |lab| Ok(lab.time_micros()? >= at))?;
+    lab.wait_for("the next event", |lab| Ok(lab.time_micros()? >= at))?;
     for _ in 0..6 {
         lab.0.window.click("[data-role='step-back']")?;
     }
-    lab.until("earlier events", |lab| Ok(lab.time_micros()? <= at))
+    lab.wait_for("earlier events", |lab| Ok(lab.time_micros()? <= at))
 }
 
 pub(super) fn seeks_by_mouse_and_keyboard(ctx: &mut TestContext<'_>) -> Result<(), String> {
-    let lab = lab::open(ctx, RING)?;
+    let lab = lab::open(ctx, RING_SCENARIO)?;
     // Click the middle of the timeline.
-    lab.0.window.press(".lanes")?;
-    lab.until("the middle of the run", |lab| near(lab, 2_500_000))?;
+    lab.0.window.click_center(".lanes")?;
+    lab.wait_for("the middle of the run", |lab| near(lab, 2_500_000))?;
     // Move the playhead with the keyboard.
     let focus = "document.querySelector('[data-role=playhead]').focus()";
     lab.0.window.run(focus, &[])?;
     lab.0.window.key("End")?;
-    lab.until("the end", |lab| Ok(lab.time_micros()? == 5_000_000))?;
+    lab.wait_for("the end", |lab| Ok(lab.time_micros()? == 5_000_000))?;
     lab.0.window.key("Home")?;
-    lab.until("the start", |lab| Ok(lab.time_micros()? == 0))?;
+    lab.wait_for("the start", |lab| Ok(lab.time_micros()? == 0))?;
     lab.0.window.key("PageUp")?;
-    lab.until("a tenth of the run", |lab| Ok(lab.time_micros()? == 500_000))
+    lab.wait_for("a tenth of the run", |lab| Ok(lab.time_micros()? == 500_000))
 }
 
 pub(super) fn runs_until_matching_event(ctx: &mut TestContext<'_>) -> Result<(), String> {
-    let crash = format!("{RING}at 400ms crash n3\n");
+    let crash = format!("{RING_SCENARIO}at 400ms crash n3\n");
     let lab = lab::open(ctx, &crash)?;
     lab.rewind()?;
     let script = "const field = document.querySelector('[data-role=until]');
@@ -54,19 +54,19 @@ pub(super) fn runs_until_matching_event(ctx: &mut TestContext<'_>) -> Result<(),
         await new Promise(resolve => setTimeout(resolve, 100));
         field.form.requestSubmit();";
     lab.0.window.run_async(script, &[])?;
-    lab.until("the crash", |lab| Ok(lab.time_micros()? == 400_000 && !lab.is_playing()?))?;
+    lab.wait_for("the crash", |lab| Ok(lab.time_micros()? == 400_000 && !lab.is_playing()?))?;
     // A search without a match reports so at the end of the run.
     let speed = "const speed = document.querySelector('[data-role=speed]');
         speed.value = speed.max;
         speed.dispatchEvent(new Event('input', { bubbles: true }));";
     lab.0.window.run(speed, &[])?;
     lab.0.window.run_async(&script.replace("crash", "zzz"), &[])?;
-    lab.until("the no-match notice", |lab| lab.notice_contains("No later event matches “zzz”"))?;
+    lab.wait_for("the no-match notice", |lab| lab.notice_contains("No later event matches “zzz”"))?;
     ensure(lab.time_micros()? == 5_000_000, "the run did not go to its end")
 }
 
 pub(super) fn explains_verdicts(ctx: &mut TestContext<'_>) -> Result<(), String> {
-    let text = format!("{RING}at 1s join n5\nexpect joins = 1\n");
+    let text = format!("{RING_SCENARIO}at 1s join n5\nexpect joins = 1\n");
     let lab = lab::open(ctx, &text)?;
     // Both verdicts are hidden until the run ends or the user reveals them. Only one has a causing
     // event.
@@ -74,7 +74,7 @@ pub(super) fn explains_verdicts(ctx: &mut TestContext<'_>) -> Result<(), String>
     let early = lab.0.window.find_all("[data-verdict='good'], [data-mark='verdict']")?;
     ensure(early.is_empty(), "a verdict was shown before it was decided")?;
     lab.0.window.click("[data-role='reveal']")?;
-    lab.until("both verdicts", |lab| {
+    lab.wait_for("both verdicts", |lab| {
         Ok(lab.0.window.find_all("[data-role='verdicts'] [data-verdict='good'] .link")?.len() == 2)
     })?;
     let content = "return [...document.querySelectorAll('[data-role=verdicts] .link')]
@@ -96,8 +96,8 @@ pub(super) fn uses_canvas_under_load(ctx: &mut TestContext<'_>) -> Result<(), St
     let text = "end 60s\nnetwork latency 10ms..20ms\nring 4 nodes\ntraffic c: 1500/s\n";
     ctx.open(&format!("#{}&at=6000000&sel=.50000", shardlab::session::encode_link(text)))?;
     let lab = lab::LabPage(ctx);
-    lab.await_open()?;
-    lab.until("the linked time", |lab| Ok(lab.time_micros()? == 6_000_000))?;
+    lab.wait_until_open()?;
+    lab.wait_for("the linked time", |lab| Ok(lab.time_micros()? == 6_000_000))?;
     let window = lab.0.window;
     window.find("[data-role='event-panel'] > .events li")?;
     window.find(".lab [data-flight]")?;

@@ -26,7 +26,7 @@ fn leader(lab: &LabPage<'_, '_>) -> Result<String, String> {
 
 fn select_replica(lab: &LabPage<'_, '_>, node: &str) -> Result<(), String> {
     let mark = format!(".lab [data-role='replica'][data-node='{node}'] .node-disk");
-    lab.0.window.press(&mark)?;
+    lab.0.window.click_center(&mark)?;
     lab.0.window.find(&format!("[data-role='node-panel'][data-node='{node}']")).map(drop)
 }
 
@@ -39,7 +39,7 @@ fn run_until(lab: &LabPage<'_, '_>, content: &str) -> Result<(), String> {
         await new Promise(resolve => setTimeout(resolve, 100));
         field.form.requestSubmit();";
     lab.0.window.run_async(script, &[content.into()])?;
-    lab.until("the run to stop", |lab| Ok(lab.time_micros()? > before && !lab.is_playing()?))
+    lab.wait_for("the run to stop", |lab| Ok(lab.time_micros()? > before && !lab.is_playing()?))
 }
 
 pub(super) fn reelects_after_leader_crash(ctx: &mut TestContext<'_>) -> Result<(), String> {
@@ -48,53 +48,54 @@ pub(super) fn reelects_after_leader_crash(ctx: &mut TestContext<'_>) -> Result<(
     run_until(&lab, "leader")?;
     let first = leader(&lab)?;
     ensure(!first.is_empty(), "no leader after the election")?;
-    let before = lab.text()?;
+    let before = lab.scenario_text()?;
     select_replica(&lab, &first)?;
     lab.0.window.click("[data-role='node-panel'] [data-role='crash']")?;
-    lab.until_text_has(&format!("crash {first}"))?;
-    lab.until("the leader to be down", |lab| Ok(lab.node_state(&first)? == "crashed"))?;
+    lab.wait_for_scenario_text(&format!("crash {first}"))?;
+    lab.wait_for("the leader to be down", |lab| Ok(lab.node_state(&first)? == "crashed"))?;
     run_until(&lab, "leader")?;
     let second = leader(&lab)?;
     ensure(!second.is_empty() && second != first, format!("{second:?} leads after {first}"))?;
     lab.0.window.find("[data-mark='term']")?;
     lab.0.window.click("[data-role='undo']")?;
-    lab.until("the original scenario", |lab| Ok(lab.text()? == before))?;
-    lab.until("the original leader", |lab| Ok(leader(lab)? == first))?;
+    lab.wait_for("the original scenario", |lab| Ok(lab.scenario_text()? == before))?;
+    lab.wait_for("the original leader", |lab| Ok(leader(lab)? == first))?;
     select_replica(&lab, &first)?;
     lab.0.window.click("[data-role='node-panel'] [data-role='snapshot']")?;
-    lab.until_text_has(&format!("snapshot {first}"))
+    lab.wait_for_scenario_text(&format!("snapshot {first}"))
 }
 
 pub(super) fn supports_keyboard(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, RAFT_SCENARIO)?;
     lab.0.window.run("document.activeElement.blur()", &[])?;
     // The run is simulated incrementally, so the last step may appear late.
-    lab.until("three steps", |lab| {
-        let place = "return document.querySelector('[data-role=steps-place]')?.textContent";
-        Ok(lab.0.window.run(place, &[])? == "3 steps")
+    lab.wait_for("three steps", |lab| {
+        let position = "return document.querySelector('[data-role=steps-place]')?.textContent";
+        Ok(lab.0.window.run(position, &[])? == "3 steps")
     })?;
     lab.0.window.key(">")?;
-    lab.until("the first step", |lab| Ok(lab.time_micros()? == 1_000_000))?;
+    lab.wait_for("the first step", |lab| Ok(lab.time_micros()? == 1_000_000))?;
     lab.0.window.key(">")?;
-    lab.until("the second step", |lab| Ok(lab.time_micros()? == 2_000_000))?;
+    lab.wait_for("the second step", |lab| Ok(lab.time_micros()? == 2_000_000))?;
     let output = lab.0.window.find("[data-role='caption']")?;
     ensure(
         lab.0.window.text(&output)?.contains("two may crash"),
         "wrong caption at the second step",
     )?;
     lab.0.window.key("<")?;
-    lab.until("the first step again", |lab| Ok(lab.time_micros()? == 1_000_000))?;
+    lab.wait_for("the first step again", |lab| Ok(lab.time_micros()? == 1_000_000))?;
     lab.0.window.key("2")?;
     lab.0.window.find("[data-role='node-panel'][data-node='n2']")?;
     // The log grid uses a roving tabindex.
     lab.0.window.run("document.querySelector('[data-role=logs] [tabindex=\"0\"]').focus()", &[])?;
-    let at = "const cell = document.activeElement; return [cell.closest('[data-log]')?.dataset.log, cell.dataset.index]";
-    let start = lab.0.window.run(at, &[])?;
+    let focused_cell = "const cell = document.activeElement; return [cell.closest('[data-log]')?.dataset.log, cell.dataset.index]";
+    let start = lab.0.window.run(focused_cell, &[])?;
     lab.0.window.key("ArrowDown")?;
     lab.0.window.key("ArrowLeft")?;
-    let end = lab.0.window.run(at, &[])?;
-    let index =
-        |place: &serde_json::Value| place[1].as_str().and_then(|index| index.parse::<u64>().ok());
+    let end = lab.0.window.run(focused_cell, &[])?;
+    let index = |position: &serde_json::Value| {
+        position[1].as_str().and_then(|index| index.parse::<u64>().ok())
+    };
     ensure(
         start[0] != end[0] && index(&end).map(|index| index + 1) == index(&start),
         format!("the arrows lead from {start} to {end}"),
@@ -103,30 +104,30 @@ pub(super) fn supports_keyboard(ctx: &mut TestContext<'_>) -> Result<(), String>
     ensure(lab.0.window.text(&output)?.contains("term"), "the cell description has no term")?;
     lab.0.window.key("Enter")?;
     lab.0.window.find("[data-role='entry-panel']")?;
-    lab.until("the entry's commit history", |lab| {
+    lab.wait_for("the entry's commit history", |lab| {
         Ok(lab.0.window.find_all("[data-role='entry-why'] .events li")?.len() > 5)
     })?;
     let before = lab.time_micros()?;
     lab.0.window.click("[data-role='entry-why'] .events li button")?;
-    lab.until("the seek to the proposal", |lab| Ok(lab.time_micros()? < before))?;
+    lab.wait_for("the seek to the proposal", |lab| Ok(lab.time_micros()? < before))?;
     // Clicking a child element also selects the cell.
     lab.0.window.key("2")?;
     lab.0.window.find("[data-role='node-panel'][data-node='n2']")?;
-    lab.0.window.press("[data-role=logs] [data-index] b")?;
+    lab.0.window.click_center("[data-role=logs] [data-index] b")?;
     lab.0.window.find("[data-role='entry-panel']").map(drop)
 }
 
 pub(super) fn sends_requests(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, RAFT_SCENARIO)?;
-    lab.0.window.press(".lanes")?;
-    lab.until("the seek to finish", |lab| Ok(lab.time_micros()? > 0))?;
+    lab.0.window.click_center(".lanes")?;
+    lab.wait_for("the seek to finish", |lab| Ok(lab.time_micros()? > 0))?;
     lab.expand_section("ask")?;
     let pick = "const verb = document.querySelector('[data-role=ask-verb]');
         verb.value = 'cas'; verb.dispatchEvent(new Event('change', { bubbles: true }));";
     lab.0.window.run(pick, &[])?;
     lab.0.window.find("[data-role='ask-expected']")?;
     lab.0.window.click("[data-role='ask-send']")?;
-    lab.until_text_has("c1: cas x null 1")?;
+    lab.wait_for_scenario_text("c1: cas x null 1")?;
     // The request stays pending while playback is paused.
     let output = |lab: &LabPage<'_, '_>| {
         let script = "return document.querySelector('[data-role=ask-answers]')?.innerText ?? ''";
@@ -134,29 +135,31 @@ pub(super) fn sends_requests(ctx: &mut TestContext<'_>) -> Result<(), String> {
         Ok::<_, String>(output.as_str().unwrap_or_default().to_owned())
     };
     lab.0.window.find("[data-role='ask-waits']")?;
-    lab.until("the request", |lab| Ok(output(lab)?.contains("cas x null 1")))?;
+    lab.wait_for("the request", |lab| Ok(output(lab)?.contains("cas x null 1")))?;
     let before = output(&lab)?;
     lab.0.window.click("[data-role='play']")?;
-    lab.until("the response", |lab| Ok(output(lab)? != before))?;
+    lab.wait_for("the response", |lab| Ok(output(lab)? != before))?;
     lab.pause()?;
     lab.0.window.click("[data-role='group-add']")?;
-    lab.until_text_has("join n6")?;
+    lab.wait_for_scenario_text("join n6")?;
     lab.0.window.find("[data-role='replica'][data-node='n6']")?;
     // Seek to before the last caption.
-    lab.0.window.press(".lanes")?;
-    lab.until("the middle of the run", |lab| {
+    lab.0.window.click_center(".lanes")?;
+    lab.wait_for("the middle of the run", |lab| {
         Ok((2_000_000..4_000_000).contains(&lab.time_micros()?))
     })?;
     // Taking over removes future statements; undo restores them.
     lab.0.window.click("[data-role='take-over']")?;
-    lab.until("future statements to be removed", |lab| Ok(!lab.text()?.contains("And come back")))?;
-    ensure(lab.text()?.contains("So two may crash"), "a past caption was removed")?;
+    lab.wait_for("future statements to be removed", |lab| {
+        Ok(!lab.scenario_text()?.contains("And come back"))
+    })?;
+    ensure(lab.scenario_text()?.contains("So two may crash"), "a past caption was removed")?;
     lab.0.window.click("[data-role='undo']")?;
-    lab.until_text_has("And come back")
+    lab.wait_for_scenario_text("And come back")
 }
 
 /// Two clusters with the same workload: ReadIndex and local reads.
-const TWO: &str = "\
+const READ_MODES_SCENARIO: &str = "\
 title    Two ways to read
 seed     7
 end      4s
@@ -175,7 +178,7 @@ fn ranking_cell(lab: &LabPage<'_, '_>, cluster: &str, metric: &str) -> Result<St
 }
 
 pub(super) fn ranks_clusters_by_metric(ctx: &mut TestContext<'_>) -> Result<(), String> {
-    let lab = lab::open(ctx, TWO)?;
+    let lab = lab::open(ctx, READ_MODES_SCENARIO)?;
     let initial = ranking_cell(&lab, "local", "throughput")?;
     run_until(&lab, "leader")?;
     // Click by script, because the button is deep in a scrolling panel.
@@ -184,11 +187,14 @@ pub(super) fn ranks_clusters_by_metric(ctx: &mut TestContext<'_>) -> Result<(), 
     let marked = lab.0.window.find_all("[data-role='metrics-ranking'] :is(.best, .worst)")?.len();
     ensure(marked == 0, format!("{marked} cells were ranked after only one seed"))?;
     lab.0.window.run("document.querySelector('[data-role=metrics-luck]').click()", &[])?;
-    lab.until("the best to be marked", |lab| {
+    lab.wait_for("the best to be marked", |lab| {
         Ok(ranking_cell(lab, "local", "messages-per-read")?.contains("(best)"))
     })?;
     let worst = ranking_cell(&lab, "index", "messages-per-read")?;
-    ensure(worst.starts_with('▼') && worst.ends_with("(worst)"), format!("ReadIndex should rank worst, found {worst}"))?;
+    ensure(
+        worst.starts_with('▼') && worst.ends_with("(worst)"),
+        format!("ReadIndex should rank worst, found {worst}"),
+    )?;
     ensure(
         ranking_cell(&lab, "local", "throughput")? != initial,
         "whole-run throughput equals the initial value",
@@ -196,13 +202,13 @@ pub(super) fn ranks_clusters_by_metric(ctx: &mut TestContext<'_>) -> Result<(), 
 }
 
 /// Records every announcement of the ARIA live region.
-const LISTEN: &str = "window.announcements = [];
+const RECORD_ANNOUNCEMENTS: &str = "window.announcements = [];
     const region = document.querySelector('[data-role=narration]');
     new MutationObserver(() => window.announcements.push(region.textContent))
         .observe(region, { childList: true, characterData: true, subtree: true });";
 
 /// Has no captions, so trace events are announced instead.
-const QUIET: &str = "\
+const UNCAPTIONED_SCENARIO: &str = "\
 title    Three agree
 seed     7
 end      2s
@@ -213,31 +219,35 @@ expect   elections = 0
 ";
 
 pub(super) fn announces_events(ctx: &mut TestContext<'_>) -> Result<(), String> {
-    let lab = lab::open(ctx, QUIET)?;
-    lab.0.window.run(LISTEN, &[])?;
+    let lab = lab::open(ctx, UNCAPTIONED_SCENARIO)?;
+    lab.0.window.run(RECORD_ANNOUNCEMENTS, &[])?;
     lab.0.window.click("[data-role='play']")?;
-    let output = |content: &'static str| {
+    let announced = |content: &'static str| {
         move |lab: &LabPage<'_, '_>| {
             let script = "return window.announcements.some(text => text.includes(arguments[0]))";
             Ok(lab.0.window.run(script, &[content.into()])? == true)
         }
     };
-    lab.until("the leader announcement", output(" becomes leader in term 1"))?;
-    lab.until("the crash announcement", output("1 s: n1 crashes"))?;
+    lab.wait_for("the leader announcement", announced(" becomes leader in term 1"))?;
+    lab.wait_for("the crash announcement", announced("1 s: n1 crashes"))?;
     lab.0.window.key("End")?;
-    lab.until("the verdict announcement", output("1 of 2 expectations hold"))?;
-    let nobody = "return window.announcements.filter(text => text && !/: (n|.*expect)/.test(text))";
-    let nobody = lab.0.window.run(nobody, &[])?;
-    ensure(nobody == serde_json::json!([]), format!("announcements without a subject: {nobody}"))?;
+    lab.wait_for("the verdict announcement", announced("1 of 2 expectations hold"))?;
+    let without_subject =
+        "return window.announcements.filter(text => text && !/: (n|.*expect)/.test(text))";
+    let without_subject = lab.0.window.run(without_subject, &[])?;
+    ensure(
+        without_subject == serde_json::json!([]),
+        format!("announcements without a subject: {without_subject}"),
+    )?;
     let lab = lab::open(lab.0, RAFT_SCENARIO)?;
-    lab.until("three steps", |lab| {
-        let place = "return document.querySelector('[data-role=steps-place]')?.textContent";
-        Ok(lab.0.window.run(place, &[])? == "3 steps")
+    lab.wait_for("three steps", |lab| {
+        let position = "return document.querySelector('[data-role=steps-place]')?.textContent";
+        Ok(lab.0.window.run(position, &[])? == "3 steps")
     })?;
-    for moment in [1_000_000, 2_000_000, 4_000_000, 6_000_000] {
+    for time_micros in [1_000_000, 2_000_000, 4_000_000, 6_000_000] {
         lab.0.window.click("[data-role='step-next']")?;
-        lab.until("the next step", |lab| Ok(lab.time_micros()? == moment))?;
+        lab.wait_for("the next step", |lab| Ok(lab.time_micros()? == time_micros))?;
     }
-    let place = lab.0.window.find("[data-role='steps-place']")?;
-    ensure(lab.0.window.text(&place)? == "The end", "wrong step label at the end")
+    let position = lab.0.window.find("[data-role='steps-place']")?;
+    ensure(lab.0.window.text(&position)? == "The end", "wrong step label at the end")
 }

@@ -3,7 +3,7 @@
 use super::{TestContext, accessibility, ensure, lab};
 
 /// Two stores under the same clients, one of them slow.
-const TWO: &str = "\
+const TWO_CLUSTERS_SCENARIO: &str = "\
 seed     3
 end      4s
 network  latency 1ms..2ms
@@ -14,7 +14,7 @@ load     50 keys \"k:{n}\"
 traffic  c: 60/s, 70% get 30% put
 ";
 /// A parameter sweep over the number of clients.
-const MORE: &str = "\
+const CLIENT_SWEEP_SCENARIO: &str = "\
 seed     3
 end      2s
 network  latency 1ms
@@ -26,7 +26,7 @@ vary     clients 1 2 4
 ";
 
 /// One expectation holds and one invariant is violated on purpose.
-const STORY: &str = "\
+const CAPTIONED_SCENARIO: &str = "\
 end      4s
 node     message 100us
 ring     3 nodes
@@ -37,8 +37,7 @@ at 2s    wipe n1
 expect   failed = 0
 expect   not durable
 ";
-const CAPTURE_DOWNLOAD: &str =
-    "URL.createObjectURL = blob => { blob.text().then(it => (window.downloaded = it)); throw blob; }";
+const CAPTURE_DOWNLOAD: &str = "URL.createObjectURL = blob => { blob.text().then(it => (window.downloaded = it)); throw blob; }";
 
 fn eval_string(lab: &lab::LabPage<'_, '_>, script: &str) -> Result<String, String> {
     let content = lab.0.window.run(&format!("return {script} ?? ''"), &[])?;
@@ -46,8 +45,8 @@ fn eval_string(lab: &lab::LabPage<'_, '_>, script: &str) -> Result<String, Strin
 }
 
 pub(super) fn shows_summary_and_charts(ctx: &mut TestContext<'_>) -> Result<(), String> {
-    let lab = lab::open_with_params(ctx, TWO, "")?;
-    lab.until("the result", |lab| {
+    let lab = lab::open_with_params(ctx, TWO_CLUSTERS_SCENARIO, "")?;
+    lab.wait_for("the result", |lab| {
         let content =
             eval_string(lab, "document.querySelector('[data-role=answer]')?.textContent")?;
         Ok(content.contains("p99"))
@@ -57,8 +56,11 @@ pub(super) fn shows_summary_and_charts(ctx: &mut TestContext<'_>) -> Result<(), 
     for _ in 0..3 {
         lab.0.window.key("ArrowRight")?;
     }
-    let read = eval_string(&lab, &format!("{cursor}.getAttribute('aria-valuetext')"))?;
-    ensure(read.contains("near ") && read.contains("far "), format!("a chart reads {read:?}"))?;
+    let value_text = eval_string(&lab, &format!("{cursor}.getAttribute('aria-valuetext')"))?;
+    ensure(
+        value_text.contains("near ") && value_text.contains("far "),
+        format!("a chart reads {value_text:?}"),
+    )?;
     // `r` toggles between results and nodes.
     lab.0.window.run(&format!("{cursor}.blur()"), &[])?;
     lab.0.window.key("r")?;
@@ -76,7 +78,7 @@ pub(super) fn shows_summary_and_charts(ctx: &mut TestContext<'_>) -> Result<(), 
         lab.0
             .window
             .click(&format!(".results [data-role='tables-head'] [data-role='chart-{kind}']"))?;
-        lab.until(kind, |lab| {
+        lab.wait_for(kind, |lab| {
             Ok(eval_string(lab, "window.downloaded")
                 .is_ok_and(|it| it.contains(expected) && it.contains("#1.")))
         })?;
@@ -85,8 +87,7 @@ pub(super) fn shows_summary_and_charts(ctx: &mut TestContext<'_>) -> Result<(), 
 }
 
 pub(super) fn marks_best_after_more_seeds(ctx: &mut TestContext<'_>) -> Result<(), String> {
-    let text =
-        "end 300ms\ntransfers near: 2 clients, shard-coordinated\ntransfers far: 2 clients, 3 replicas\n";
+    let text = "end 300ms\ntransfers near: 2 clients, shard-coordinated\ntransfers far: 2 clients, 3 replicas\n";
     let lab = lab::open_with_params(ctx, text, "&view=results")?;
     let window = lab.0.window;
     window.find("[data-role='bars'] [data-metric='p50'] [data-cluster='near']")?;
@@ -97,27 +98,31 @@ pub(super) fn marks_best_after_more_seeds(ctx: &mut TestContext<'_>) -> Result<(
 }
 
 pub(super) fn overlays_branch(ctx: &mut TestContext<'_>) -> Result<(), String> {
-    let lab = lab::open_with_params(ctx, super::RING, "&view=results")?;
+    let lab = lab::open_with_params(ctx, super::RING_SCENARIO, "&view=results")?;
     lab.0.window.find("[data-role='answer']")?;
     lab.0.window.key("b")?;
     lab.0.window.click("[data-role='lay-over']")?;
     let names = "[...document.querySelectorAll('.chart-name')].map(it => it.textContent).join(' ')";
-    lab.until("two lines in the charts", |lab| {
+    lab.wait_for("two lines in the charts", |lab| {
         let names = eval_string(lab, names)?;
         Ok(names.contains("this run") && names.contains("fork"))
     })?;
     // The branch is unmodified, so both summaries are equal.
-    lab.until("both summaries", |lab| {
+    lab.wait_for("both summaries", |lab| {
         let content =
             eval_string(lab, "document.querySelector('[data-role=answer]')?.textContent")?;
-        Ok(content.split_once(" In the fork: ").is_some_and(|(here, fork)| here == fork))
+        Ok(content.split_once(" In the fork: ").is_some_and(|(current, fork)| current == fork))
     })?;
     lab.0.window.click("[data-role='lay-over']")?;
-    lab.until("one run", |lab| Ok(!eval_string(lab, names)?.contains("fork")))
+    lab.wait_for("one run", |lab| Ok(!eval_string(lab, names)?.contains("fork")))
 }
 
 pub(super) fn overlays_seed(ctx: &mut TestContext<'_>) -> Result<(), String> {
-    let lab = lab::open_with_params(ctx, &format!("{TWO}expect   p99(near) < 20ms\n"), "")?;
+    let lab = lab::open_with_params(
+        ctx,
+        &format!("{TWO_CLUSTERS_SCENARIO}expect   p99(near) < 20ms\n"),
+        "",
+    )?;
     lab.0.window.find(".chart .course-band")?;
     lab.0.window.click("[data-role='lay-seed']")?;
     lab.wait_for_text("[data-role=answer]", "With seed 4: ")?;
@@ -133,26 +138,29 @@ pub(super) fn overlays_seed(ctx: &mut TestContext<'_>) -> Result<(), String> {
 }
 
 pub(super) fn defers_verdicts(ctx: &mut TestContext<'_>) -> Result<(), String> {
-    let lab = lab::open(ctx, STORY)?;
+    let lab = lab::open(ctx, CAPTIONED_SCENARIO)?;
     lab.0.window.find("[data-role='reveal']")?;
     lab.0.window.find("[data-role='gauge']")?;
-    ensure(lab.0.window.find_all("[data-verdict]")?.is_empty(), "verdicts were shown before the end of the run")?;
+    ensure(
+        lab.0.window.find_all("[data-verdict]")?.is_empty(),
+        "verdicts were shown before the end of the run",
+    )?;
     let top = "String(document.querySelector('.stage-side').getBoundingClientRect().top)";
     let before = eval_string(&lab, top)?;
     lab.0.window.click("[data-role='share']")?;
     lab.0.window.find(".notice")?;
     ensure(eval_string(&lab, top)? == before, "the notice shifted the layout")?;
-    lab.key_on("[data-role=to-start]", "End")?;
+    lab.focus_and_press("[data-role=to-start]", "End")?;
     lab.0.window.find("[data-verdict='good']")?;
     lab.wait_for_text("[data-verdict='caught']", "violated, as expected")
 }
 
 pub(super) fn plots_parameter_sweep(ctx: &mut TestContext<'_>) -> Result<(), String> {
-    let lab = lab::open_with_params(ctx, MORE, "")?;
-    lab.until("a line for each value", |lab| {
+    let lab = lab::open_with_params(ctx, CLIENT_SWEEP_SCENARIO, "")?;
+    lab.wait_for("a line for each value", |lab| {
         Ok(lab.0.window.find_all("[data-role='curves'] tr[data-value]")?.len() == 3)
     })?;
-    lab.until("the scalability law fit", |lab| {
+    lab.wait_for("the scalability law fit", |lab| {
         let content =
             eval_string(lab, "document.querySelector('[data-role=curves-told]')?.textContent")?;
         Ok(content.contains("Scalability Law fit"))

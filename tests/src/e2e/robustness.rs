@@ -5,7 +5,7 @@ use std::io::Read;
 use flate2::read::ZlibDecoder;
 use serde_json::Value;
 
-use super::{ANIMATIONS_SETTLED, RING, TestContext, ensure, lab};
+use super::{ANIMATIONS_SETTLED, RING_SCENARIO, TestContext, ensure, lab};
 
 /// Applies print styles on screen, awaits the `SETTLED` placeholder, and returns the visible
 /// selectors.
@@ -26,14 +26,14 @@ const VISIBLE_IN_PRINT: &str = "const rules = [];
     return parts;";
 
 pub(super) fn prints_on_one_page(ctx: &mut TestContext<'_>) -> Result<(), String> {
-    let lab = lab::open(ctx, RING)?;
+    let lab = lab::open(ctx, RING_SCENARIO)?;
     lab.0.window.key("End")?;
-    lab.until("the end", |lab| Ok(lab.time_micros()? == 5_000_000))?;
+    lab.wait_for("the end", |lab| Ok(lab.time_micros()? == 5_000_000))?;
     lab.0.window.find("[data-role='verdicts'] li")?;
     // Content of inactive mobile tabs must be printed too.
     lab.0.window.run("document.querySelector('.lab').dataset.tab = 'inspect'", &[])?;
     let printed = [".stage-drawing", ".verdict-text", ".header-title h1"];
-    let left_out = [
+    let hidden = [
         ".transport",
         ".timeline",
         ".editor-field",
@@ -42,13 +42,14 @@ pub(super) fn prints_on_one_page(ctx: &mut TestContext<'_>) -> Result<(), String
         ".tabs button",
         ".switch button",
     ];
-    let parts: Vec<Value> = printed.iter().chain(&left_out).map(|part| (*part).into()).collect();
-    let seen = lab
+    let parts: Vec<Value> = printed.iter().chain(&hidden).map(|part| (*part).into()).collect();
+    let visible = lab
         .0
         .window
         .run_async(&VISIBLE_IN_PRINT.replace("SETTLED", ANIMATIONS_SETTLED), &[parts.into()])?;
-    let seen: Vec<&str> = seen.as_array().into_iter().flatten().filter_map(Value::as_str).collect();
-    ensure(seen == printed, format!("expected {printed:?} in print, found {seen:?}"))?;
+    let visible: Vec<&str> =
+        visible.as_array().into_iter().flatten().filter_map(Value::as_str).collect();
+    ensure(visible == printed, format!("expected {printed:?} in print, found {visible:?}"))?;
     // Not every driver supports printing.
     match lab.0.window.print() {
         Ok(pdf) => {
@@ -68,28 +69,30 @@ fn pages(pdf: &[u8]) -> usize {
     let mut at = 0;
     while let Some(found) = find(&pdf[at..], b"stream") {
         at += found + b"stream".len();
-        let packed = pdf[at..].strip_prefix(b"\r").unwrap_or(&pdf[at..]);
+        let compressed = pdf[at..].strip_prefix(b"\r").unwrap_or(&pdf[at..]);
         let mut content = String::new();
-        let packed = packed.strip_prefix(b"\n").unwrap_or(packed);
-        if ZlibDecoder::new(packed).read_to_string(&mut content).is_ok() {
+        let compressed = compressed.strip_prefix(b"\n").unwrap_or(compressed);
+        if ZlibDecoder::new(compressed).read_to_string(&mut content).is_ok() {
             text.push_str(&content);
         }
     }
-    let pages = |word: &str| {
-        text.match_indices(word).filter(|(at, _)| !text[at + word.len()..].starts_with('s')).count()
+    let pages = |needle: &str| {
+        text.match_indices(needle)
+            .filter(|(at, _)| !text[at + needle.len()..].starts_with('s'))
+            .count()
     };
     pages("/Type /Page") + pages("/Type/Page")
 }
 
-fn find(bytes: &[u8], word: &[u8]) -> Option<usize> {
-    bytes.windows(word.len()).position(|some| some == word)
+fn find(bytes: &[u8], needle: &[u8]) -> Option<usize> {
+    bytes.windows(needle.len()).position(|window| window == needle)
 }
 
 pub(super) fn panic_preserves_scenario(ctx: &mut TestContext<'_>) -> Result<(), String> {
-    let lab = lab::open(ctx, RING)?;
-    let text = RING.replace("end      5s", "end      4s");
+    let lab = lab::open(ctx, RING_SCENARIO)?;
+    let text = RING_SCENARIO.replace("end      5s", "end      4s");
     lab.set_text(&text)?;
-    lab.until("a shorter run", |lab| {
+    lab.wait_for("a shorter run", |lab| {
         let end = "return document.querySelector('[data-role=playhead]').ariaValueMax";
         Ok(lab.0.window.run(end, &[])?.as_str().is_some_and(|end| end.starts_with('4')))
     })?;
@@ -104,12 +107,15 @@ pub(super) fn panic_preserves_scenario(ctx: &mut TestContext<'_>) -> Result<(), 
     let output = lab.0.window.run(script, &[])?;
     ensure(output[0] == "alert", format!("the crash dialog is not an alert: {output}"))?;
     let content = output[1].as_str().unwrap_or_default();
-    ensure(content.contains("deliberate test panic"), format!("unexpected panic message: {content:?}"))?;
+    ensure(
+        content.contains("deliberate test panic"),
+        format!("unexpected panic message: {content:?}"),
+    )?;
     let recovered = output[2].as_str().unwrap_or_default();
     ensure(recovered.trim() == text.trim(), format!("the text to copy is {recovered:?}"))?;
     ensure(output[3] == "visible", "the recovered scenario is hidden")?;
     lab.0.window.click("#fallen button")?;
-    lab.await_open()
+    lab.wait_until_open()
 }
 
 const COUNT_CLOCK_UPDATES: &str =
@@ -125,18 +131,20 @@ const COUNT_CLOCK_UPDATES: &str =
     return [moves, frames];";
 
 pub(super) fn respects_reduced_motion(ctx: &mut TestContext<'_>) -> Result<(), String> {
-    let long = RING.replace("end      5s", "end      60s");
+    let long = RING_SCENARIO.replace("end      5s", "end      60s");
     let lab = lab::open(ctx, &long)?;
     lab.0.window.click("[data-role='play']")?;
-    let watch = || -> Result<(u64, u64), String> {
-        let seen = lab.0.window.run_async(COUNT_CLOCK_UPDATES, &[])?;
-        Ok((seen[0].as_u64().unwrap_or_default(), seen[1].as_u64().unwrap_or_default()))
+    let count_updates = || -> Result<(u64, u64), String> {
+        let counts = lab.0.window.run_async(COUNT_CLOCK_UPDATES, &[])?;
+        Ok((counts[0].as_u64().unwrap_or_default(), counts[1].as_u64().unwrap_or_default()))
     };
     // Compare with the frame count, which is low on a busy machine.
-    let (flowing, frames) = watch()?;
+    let (smooth_updates, frames) = count_updates()?;
     ensure(
-        flowing > 7 && flowing * 2 > frames,
-        format!("expected smooth playback, found {flowing} clock updates in {frames} frames"),
+        smooth_updates > 7 && smooth_updates * 2 > frames,
+        format!(
+            "expected smooth playback, found {smooth_updates} clock updates in {frames} frames"
+        ),
     )?;
     // Emulate `prefers-reduced-motion`.
     let script = "const real = window.matchMedia.bind(window);
@@ -146,10 +154,10 @@ pub(super) fn respects_reduced_motion(ctx: &mut TestContext<'_>) -> Result<(), S
     let other = long.replace("Four nodes", "Four still nodes");
     let link = format!("{}&at=0", shardlab::session::encode_link(&other));
     lab.0.window.run(script, &[link.into()])?;
-    lab.until_text_has("Four still nodes")?;
+    lab.wait_for_scenario_text("Four still nodes")?;
     lab.pause()?;
     lab.0.window.click("[data-role='play']")?;
-    let (steps, _) = watch()?;
+    let (steps, _) = count_updates()?;
     ensure(
         (2..=7).contains(&steps),
         format!("expected a clock update every 0.5 s, found {steps} in 2.6 s"),
@@ -161,12 +169,11 @@ pub(super) fn exposes_script_api(ctx: &mut TestContext<'_>) -> Result<(), String
     let script = "const report = window.shardlab.run(arguments[0]);
         return [report.ok, report.events > 100, window.shardlab.parse(arguments[0]).title,
                 window.shardlab.sweep(arguments[0], 1, 3).length, window.shardlab.version()];";
-    let output = ctx.window.run(script, &[RING.into()])?;
+    let output = ctx.window.run(script, &[RING_SCENARIO.into()])?;
     let expected = serde_json::json!([true, true, "Four nodes", 2, env!("CARGO_PKG_VERSION")]);
     ensure(output == expected, format!("window.shardlab answers {output}"))?;
     // Invalid input must not crash the page.
-    let script =
-        "const name = (call) => { try { call(); } catch (error) { return error.name; } };
+    let script = "const name = (call) => { try { call(); } catch (error) { return error.name; } };
         return [name(() => shardlab.run(5)), name(() => shardlab.sweep('', 5, 1)),
                 shardlab.run('rng 4').ok, !!document.getElementById('fallen')];";
     let output = ctx.window.run(script, &[])?;

@@ -2,7 +2,7 @@
 
 use super::{TestContext, accessibility, ensure, lab};
 
-const SHOP: &str = "\
+const SQL_SCENARIO: &str = "\
 seed     1
 sql      3 shards
 at 100ms ann: run \"create table t (id int, n int) shard by hash (id)\"
@@ -12,26 +12,26 @@ expect   correct-results
 ";
 
 pub(super) fn runs_queries(ctx: &mut TestContext<'_>) -> Result<(), String> {
-    let lab = lab::open(ctx, SHOP)?;
-    lab.0.window.press(".lanes")?;
-    lab.until("the rows", |lab| {
+    let lab = lab::open(ctx, SQL_SCENARIO)?;
+    lab.0.window.click_center(".lanes")?;
+    lab.wait_for("the rows", |lab| {
         Ok(lab.0.window.find_all("[data-role='sql-tables'] figure")?.len() == 1)
     })?;
     let field = "document.querySelector('[data-role=sql-text]')";
     lab.0.window.run(&format!("{field}.focus()"), &[])?;
     lab.0.window.type_text("slect 1")?;
     lab.0.window.key("Control+Enter")?;
-    lab.until("the syntax error", |lab| {
+    lab.wait_for("the syntax error", |lab| {
         let output =
             lab.0.window.run("return document.querySelector('.sql-wrong')?.textContent", &[])?;
         Ok(output.as_str().is_some_and(|output| output.contains("did you mean \"SELECT\"")))
     })?;
-    ensure(!lab.text()?.contains("slect"), "invalid SQL was added to the scenario")?;
+    ensure(!lab.scenario_text()?.contains("slect"), "invalid SQL was added to the scenario")?;
     lab.0.window.run(&format!("{field}.value = ''"), &[])?;
     lab.0.window.type_text("select count(*) from t where id > 30")?;
     lab.0.window.key("Control+Enter")?;
-    lab.until_text_has("you: run \"select count(*) from t where id > 30\"")?;
-    lab.until("the result", |lab| {
+    lab.wait_for_scenario_text("you: run \"select count(*) from t where id > 30\"")?;
+    lab.wait_for("the result", |lab| {
         let script = "return document.querySelector('[data-role=sql-answer] td')?.textContent";
         Ok(lab.0.window.run(script, &[])? == "60")
     })?;
@@ -55,9 +55,9 @@ fn type_and_press(lab: &lab::LabPage<'_, '_>, text: &str, key: &str) -> Result<(
 }
 
 pub(super) fn compares_shard_keys_and_plans(ctx: &mut TestContext<'_>) -> Result<(), String> {
-    let lab = lab::open(ctx, SHOP)?;
+    let lab = lab::open(ctx, SQL_SCENARIO)?;
     let window = &lab.0.window;
-    window.press(".lanes")?;
+    window.click_center(".lanes")?;
     lab.wait_for_text("[data-role=sql-tables]", "90 rows")?;
     type_and_press(&lab, "sel", "Tab")?;
     window.type_text(" id from t where n = 7")?;
@@ -76,9 +76,11 @@ pub(super) fn compares_shard_keys_and_plans(ctx: &mut TestContext<'_>) -> Result
     accessibility::audit(ctx)
 }
 
-pub(super) fn scrolls_large_result_and_imports_schema(ctx: &mut TestContext<'_>) -> Result<(), String> {
-    let lab = lab::open(ctx, SHOP)?;
-    lab.0.window.press(".lanes")?;
+pub(super) fn scrolls_large_result_and_imports_schema(
+    ctx: &mut TestContext<'_>,
+) -> Result<(), String> {
+    let lab = lab::open(ctx, SQL_SCENARIO)?;
+    lab.0.window.click_center(".lanes")?;
     type_and_press(&lab, "select i from generate_series(1, 1000000) as i", "Control+Enter")?;
     lab.wait_for_text("[data-role=sql-place]", "Rows 1 to 9 of 1,000,000")?;
     lab.0.window.run("document.querySelector('[data-role=sql-answer]').focus()", &[])?;
@@ -97,9 +99,9 @@ pub(super) fn scrolls_large_result_and_imports_schema(ctx: &mut TestContext<'_>)
 }
 
 pub(super) fn cancels_long_statement(ctx: &mut TestContext<'_>) -> Result<(), String> {
-    let lab = lab::open(ctx, SHOP)?;
+    let lab = lab::open(ctx, SQL_SCENARIO)?;
     let window = &lab.0.window;
-    window.press(".lanes")?;
+    window.click_center(".lanes")?;
     lab.wait_for_text("[data-role=sql-tables]", "90 rows")?;
     // Schema import is all or nothing.
     type_and_press(&lab, "create table u (id int); create table t (id int)", "Control+Enter")?;
@@ -110,13 +112,17 @@ pub(super) fn cancels_long_statement(ctx: &mut TestContext<'_>) -> Result<(), St
     type_and_press(&lab, endless, "Control+Enter")?;
     lab.wait_for_text("[data-role=sql-gone]", "The limit is 200")?;
     window.key("Escape")?;
-    lab.until("the cancellation", |lab| {
+    lab.wait_for("the cancellation", |lab| {
         Ok(lab.0.window.find_all("[data-role=sql-long]")?.is_empty())
     })?;
-    ensure(!lab.text()?.contains("exists"), "the cancelled statement was added to the scenario")?;
+    ensure(
+        !lab.scenario_text()?.contains("exists"),
+        "the cancelled statement was added to the scenario",
+    )?;
     // An oversized cross join is rejected up front.
-    let all = "select count(*) from generate_series(1, 1000000) a, generate_series(1, 1000000) b";
-    type_and_press(&lab, all, "Control+Enter")?;
+    let cross_join =
+        "select count(*) from generate_series(1, 1000000) a, generate_series(1, 1000000) b";
+    type_and_press(&lab, cross_join, "Control+Enter")?;
     lab.wait_for_text("[data-role=sql-one]", "work limit of 200000000 rows")
 }
 
@@ -124,22 +130,24 @@ pub(super) fn defers_long_statement_in_link(ctx: &mut TestContext<'_>) -> Result
     // These statements would take hours to run.
     let endless = "every 10ms from 1s until 2900ms bob: run \"select count(*) from generate_series(1, 1000000) a \
         where exists (select 1 from generate_series(a, a + 1000000) b where b < 0)\"\n";
-    let lab = lab::open(ctx, &format!("{SHOP}{endless}"))?;
+    let lab = lab::open(ctx, &format!("{SQL_SCENARIO}{endless}"))?;
     lab.wait_for_text("[data-role=halted]", "halted before a slow statement at 1 s")?;
     lab.wait_for_text("[data-role=halted] [data-role=sql-gone]", "The limit is 200")?;
     lab.0.window.click("[data-role=halted] [data-role=sql-cancel]")?;
     lab.wait_for_text("[data-role=halted]", "until it finishes")?;
     // The run up to the slow statement can still be inspected.
-    lab.0.window.press(".lanes")?;
+    lab.0.window.click_center(".lanes")?;
     lab.wait_for_text("[data-role=sql-tables]", "90 rows")?;
     let lab::LabPage(ctx) = lab;
     accessibility::audit_both_themes(ctx)?;
     let long =
         "at 1s bob: run \"select count(*) from generate_series(1, 40000000) i where i % 8 = 0\"\n";
-    let lab = lab::open(ctx, &format!("{}{long}", SHOP.replace("3s", "2s")))?;
+    let lab = lab::open(ctx, &format!("{}{long}", SQL_SCENARIO.replace("3s", "2s")))?;
     lab.wait_for_text("[data-role=halted]", "”: 5000000")?;
     lab.wait_for_text("[data-role=halted]", "1 of 1 expectations passed")?;
     lab.0.window.click("[data-role=halted] [data-role=sql-anyway]")?;
-    lab.until("the statement to finish", |lab| Ok(lab.0.window.find_all("[data-role=halted]")?.is_empty()))?;
+    lab.wait_for("the statement to finish", |lab| {
+        Ok(lab.0.window.find_all("[data-role=halted]")?.is_empty())
+    })?;
     lab.wait_for_text("[data-role=sql-answer] td", "5000000")
 }

@@ -18,7 +18,10 @@ pub(super) fn starts_under_a_base_path(ctx: &mut TestContext<'_>) -> Result<(), 
     // Test the hang detector in both directions.
     ensure(ctx.window.is_rendering(Duration::from_secs(5)), "no frame is drawn")?;
     ctx.window.run("window.requestAnimationFrame = () => 0", &[])?;
-    ensure(!ctx.window.is_rendering(Duration::from_millis(300)), "the simulated rendering hang was not detected")
+    ensure(
+        !ctx.window.is_rendering(Duration::from_millis(300)),
+        "the simulated rendering hang was not detected",
+    )
 }
 
 /// Returns the texts, links and positions that the static and the mounted start page share.

@@ -4,7 +4,7 @@ use super::lab;
 use super::{TestContext, ensure};
 
 /// Fails under every seed; either fault alone is sufficient.
-const FAILING: &str = "\
+const FAILING_SCENARIO: &str = "\
 title    A key out of reach
 seed     7
 end      6s
@@ -27,26 +27,30 @@ fn text_of(lab: &lab::LabPage<'_, '_>, role: &str) -> Result<String, String> {
 }
 
 pub(super) fn sweeps_seeds_and_shrinks_failures(ctx: &mut TestContext<'_>) -> Result<(), String> {
-    let lab = lab::open(ctx, FAILING)?;
+    let lab = lab::open(ctx, FAILING_SCENARIO)?;
     lab.expand_section("sweep")?;
-    let count = "const field = document.querySelector('[data-role=sweep] input[type=number]');
+    let start_sweep =
+        "const field = document.querySelector('[data-role=sweep] input[type=number]');
         field.value = '12'; field.dispatchEvent(new Event('input', { bubbles: true }));
         document.querySelector('[data-role=sweep-start]').click();";
     lab.0.window.find("[data-role='sweep-start']")?;
-    let wrong = "const field = document.querySelector('[data-role=sweep] input[type=number]');
+    let enter_invalid_count = "const field = document.querySelector('[data-role=sweep] input[type=number]');
         field.value = '-5';
         for (const kind of ['input', 'change']) field.dispatchEvent(new Event(kind, { bubbles: true }));
         return field.value;";
     ensure(
-        lab.0.window.run(wrong, &[])? == "100",
+        lab.0.window.run(enter_invalid_count, &[])? == "100",
         "an invalid seed count was not reset",
     )?;
-    lab.0.window.run(count, &[])?;
-    lab.until("all seeds", |lab| {
+    lab.0.window.run(start_sweep, &[])?;
+    lab.wait_for("all seeds", |lab| {
         Ok(text_of(lab, "sweep-summary")?.starts_with("12 of 12 seeds, 12 "))
     })?;
     let tally = text_of(&lab, "sweep-tally")?;
-    ensure(tally == "always unavailable-now = 0 failing seeds: 12", format!("the count says {tally}"))?;
+    ensure(
+        tally == "always unavailable-now = 0 failing seeds: 12",
+        format!("the count says {tally}"),
+    )?;
     ensure(
         lab.0.window.find_all("[data-role='seeds'] [data-seed]")?.len() == 12,
         "a cell is missing",
@@ -56,32 +60,33 @@ pub(super) fn sweeps_seeds_and_shrinks_failures(ctx: &mut TestContext<'_>) -> Re
         "more than one cell is reached by Tab",
     )?;
     // The first failure is shrunk automatically.
-    lab.until("the shrunk scenario", |lab| Ok(!text_of(lab, "shrunk")?.is_empty()))?;
+    lab.wait_for("the shrunk scenario", |lab| Ok(!text_of(lab, "shrunk")?.is_empty()))?;
     let text = text_of(&lab, "shrunk")?;
     ensure(is_minimal(&text), format!("the shrunk scenario is not minimal: {text}"))?;
     ensure(
         text_of(&lab, "shrink-progress")?.contains("candidates tried"),
         "the number of shrink attempts is not shown",
     )?;
-    let again = "document.querySelectorAll('[data-role=shrink-start]')[2].click()";
-    lab.0.window.run(again, &[])?;
-    lab.until("the third seed", |lab| {
-        Ok(text_of(lab, "shrink")?.starts_with("Minimal failing scenario for seed 3") && !text_of(lab, "shrunk")?.is_empty())
+    let shrink_third = "document.querySelectorAll('[data-role=shrink-start]')[2].click()";
+    lab.0.window.run(shrink_third, &[])?;
+    lab.wait_for("the third seed", |lab| {
+        Ok(text_of(lab, "shrink")?.starts_with("Minimal failing scenario for seed 3")
+            && !text_of(lab, "shrunk")?.is_empty())
     })?;
     // Arrow keys move between cells, and Enter opens the focused seed.
     lab.0.window.run("document.querySelector('[data-seed=\"1\"]').focus()", &[])?;
     lab.0.window.key("ArrowRight")?;
     lab.0.window.key("ArrowRight")?;
-    let here = eval_string(&lab, "document.activeElement.dataset.seed")?;
-    ensure(here == "3", format!("two steps lead to seed {here}"))?;
+    let focused_seed = eval_string(&lab, "document.activeElement.dataset.seed")?;
+    ensure(focused_seed == "3", format!("two steps lead to seed {focused_seed}"))?;
     lab.0.window.key("Enter")?;
-    lab.until_text_has("seed     3")?;
+    lab.wait_for_scenario_text("seed     3")?;
     ensure(
         lab.0.window.find_all("[data-role='seeds'] [data-seed]")?.len() == 12,
         "opening a seed cleared the seed grid",
     )?;
     lab.0.window.run("document.querySelector('[data-role=shrink-open]').click()", &[])?;
-    lab.until("the shrunk scenario in the editor", |lab| Ok(is_minimal(&lab.text()?)))
+    lab.wait_for("the shrunk scenario in the editor", |lab| Ok(is_minimal(&lab.scenario_text()?)))
 }
 
 /// Whether exactly one fault and its recovery remain.
@@ -93,45 +98,52 @@ fn is_minimal(text: &str) -> bool {
 }
 
 /// Selects a nemesis preset by index.
-const CHOOSE: &str = "const field = document.querySelector('[data-role=nemesis]');
+const SELECT_PRESET: &str = "const field = document.querySelector('[data-role=nemesis]');
     field.value = arguments[0]; field.dispatchEvent(new Event('change', { bubbles: true }));";
 
 pub(super) fn selects_nemesis(ctx: &mut TestContext<'_>) -> Result<(), String> {
-    let lab = lab::open(ctx, FAILING)?;
+    let lab = lab::open(ctx, FAILING_SCENARIO)?;
     lab.expand_section("sweep")?;
     lab.0.window.find("[data-role='nemesis']")?;
-    lab.0.window.run(CHOOSE, &["0".into()])?;
-    lab.until_text_has("nemesis  crash pause, every")?;
-    lab.until("the preset description", |lab| Ok(text_of(lab, "nemesis-means")?.starts_with("Nodes crash")))?;
-    lab.0.window.run(CHOOSE, &["1".into()])?;
-    lab.until_text_has("nemesis  partition one-way, every")?;
-    ensure(lab.text()?.matches("nemesis").count() == 1, "the first preset was not replaced")?;
-    lab.0.window.run(CHOOSE, &["".into()])?;
-    lab.until("no nemesis", |lab| Ok(!lab.text()?.contains("nemesis")))?;
+    lab.0.window.run(SELECT_PRESET, &["0".into()])?;
+    lab.wait_for_scenario_text("nemesis  crash pause, every")?;
+    lab.wait_for("the preset description", |lab| {
+        Ok(text_of(lab, "nemesis-means")?.starts_with("Nodes crash"))
+    })?;
+    lab.0.window.run(SELECT_PRESET, &["1".into()])?;
+    lab.wait_for_scenario_text("nemesis  partition one-way, every")?;
+    ensure(
+        lab.scenario_text()?.matches("nemesis").count() == 1,
+        "the first preset was not replaced",
+    )?;
+    lab.0.window.run(SELECT_PRESET, &["".into()])?;
+    lab.wait_for("no nemesis", |lab| Ok(!lab.scenario_text()?.contains("nemesis")))?;
     lab.0.window.click("[data-role='undo']")?;
-    lab.until_text_has("nemesis  partition one-way, every")?;
-    let refused = eval_string(
+    lab.wait_for_scenario_text("nemesis  partition one-way, every")?;
+    let disabled_presets = eval_string(
         &lab,
         "[...document.querySelectorAll('[data-role=nemesis] option')]
             .filter(option => option.disabled).map(option => option.textContent).join()",
     )?;
     ensure(
-        refused == "Membership and leadership",
-        format!("only membership faults should be disabled for a ring, found {refused}"),
+        disabled_presets == "Membership and leadership",
+        format!("only membership faults should be disabled for a ring, found {disabled_presets}"),
     )?;
     lab.set_text("title    Placement\nend      1s\nplace    a: ring, 4 nodes, 10 vnodes\n")?;
-    lab.until("a reason", |lab| Ok(text_of(lab, "nemesis-means")?.contains("no simulated nodes")))?;
+    lab.wait_for("a reason", |lab| {
+        Ok(text_of(lab, "nemesis-means")?.contains("no simulated nodes"))
+    })?;
     let disabled =
         eval_string(&lab, "String(document.querySelector('[data-role=nemesis]').disabled)")?;
     ensure(disabled == "true", "the nemesis selector should be disabled for a placement cluster")
 }
 
 pub(super) fn passes_axe_audit(ctx: &mut TestContext<'_>) -> Result<(), String> {
-    let lab = lab::open(ctx, FAILING)?;
+    let lab = lab::open(ctx, FAILING_SCENARIO)?;
     lab.expand_section("sweep")?;
     lab.0.window.click("[data-role='sweep-start']")?;
-    lab.until("the shrunk scenario", |lab| Ok(!text_of(lab, "shrunk")?.is_empty()))?;
-    lab.until("the sweep to finish", |lab| {
+    lab.wait_for("the shrunk scenario", |lab| Ok(!text_of(lab, "shrunk")?.is_empty()))?;
+    lab.wait_for("the sweep to finish", |lab| {
         Ok(lab.0.window.find_all(".seeds .ahead")?.is_empty())
     })?;
     let lab::LabPage(ctx) = lab;

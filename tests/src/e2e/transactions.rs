@@ -2,7 +2,7 @@
 
 use super::{TestContext, accessibility, ensure, lab};
 
-const LOST: &str = "\
+const NON_REPEATABLE_READ_SCENARIO: &str = "\
 end      7s
 database committed: read-committed, x = 10
 database repeatable: repeatable-read, x = 10
@@ -13,30 +13,30 @@ t1: read x
 t1: commit
 ";
 
-const CONTENDED: &str = "\
+const CONTENDED_SCENARIO: &str = "\
 end      300ms
 network  latency 1ms
 database a: repeatable-read, 1 rows, 4 clients increment
 ";
 
-const ENGINE: &str = "\
+const LSM_SCENARIO: &str = "\
 end      1s
 engine   a: lsm levelled, 1000 keys, 2 workers, reads 50%
 ";
 
 pub(super) fn explains_reads_and_anomalies(ctx: &mut TestContext<'_>) -> Result<(), String> {
-    let lab = lab::open(ctx, LOST)?;
-    lab.key_on("[data-role=to-start]", "End")?;
+    let lab = lab::open(ctx, NON_REPEATABLE_READ_SCENARIO)?;
+    lab.focus_and_press("[data-role=to-start]", "End")?;
     lab.wait_for_text("[data-role=source]", "t2's 12 is newer than its snapshot")?;
     lab.wait_for_text("[data-role=found]", "non-repeatable read on x")?;
-    lab.key_on("[data-role=orders-start]", "Enter")?;
+    lab.focus_and_press("[data-role=orders-start]", "Enter")?;
     lab.0
         .window
         .wait_until("document.querySelectorAll('[data-role=order-map] a').length === 20")?;
-    lab.key_on("[data-sheet=levels] summary", "Enter")?;
-    lab.key_on("[data-role=levels-start]", "Enter")?;
+    lab.focus_and_press("[data-sheet=levels] summary", "Enter")?;
+    lab.focus_and_press("[data-role=levels-start]", "Enter")?;
     lab.wait_for_text("[data-role=levels] td", "lost update")?;
-    lab.key_on("[data-role=hermitage-start]", "Enter")?;
+    lab.focus_and_press("[data-role=hermitage-start]", "Enter")?;
     lab.wait_for_text("[data-role=levels] thead", "G2-item")?;
     lab.wait_for_text("[data-role=levels] tbody th", "memgraph")?;
     accessibility::audit_both_themes(lab.0)
@@ -44,15 +44,19 @@ pub(super) fn explains_reads_and_anomalies(ctx: &mut TestContext<'_>) -> Result<
 
 pub(super) fn fits_a_narrow_screen(ctx: &mut TestContext<'_>) -> Result<(), String> {
     ctx.window.resize(390, 740)?;
-    let seen = narrow(ctx);
+    let result = check_narrow_layout(ctx);
     ctx.window.resize(1400, 900)?;
-    seen
+    result
 }
 
-fn narrow(ctx: &mut TestContext<'_>) -> Result<(), String> {
-    for (text, role) in [(LOST, "versions"), (ENGINE, "engine-costs"), (CONTENDED, "rows")] {
+fn check_narrow_layout(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    for (text, role) in [
+        (NON_REPEATABLE_READ_SCENARIO, "versions"),
+        (LSM_SCENARIO, "engine-costs"),
+        (CONTENDED_SCENARIO, "rows"),
+    ] {
         let lab = lab::open(ctx, text)?;
-        lab.key_on("[data-role=to-start]", "End")?;
+        lab.focus_and_press("[data-role=to-start]", "End")?;
         lab.0.window.find(&format!("[data-role={role}]"))?;
         let fits =
             lab.0.window.run("return document.documentElement.scrollWidth <= innerWidth", &[])?;
@@ -60,6 +64,6 @@ fn narrow(ctx: &mut TestContext<'_>) -> Result<(), String> {
         accessibility::audit(lab.0)?;
     }
     let lab = lab::LabPage(ctx);
-    lab.key_on("[data-role=rows]", "ArrowRight")?;
-    lab.until_text_has("2 rows")
+    lab.focus_and_press("[data-role=rows]", "ArrowRight")?;
+    lab.wait_for_scenario_text("2 rows")
 }

@@ -14,16 +14,16 @@ expect   bank-total
 
 pub(super) fn shows_in_doubt_participants(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, BANK)?;
-    lab.0.window.press(".lanes")?;
+    lab.0.window.click_center(".lanes")?;
     lab.0.window.key("End")?;
-    lab.until("the accounts in doubt", |lab| {
+    lab.wait_for("the accounts in doubt", |lab| {
         Ok(lab.0.window.find_all("[data-sheet='transfers'] .tile.doubt")?.len() == 2)
     })?;
     let lanes = lab.0.window.find_all("[data-role='transfer-lanes'] li")?.len();
     ensure(lanes == 2, format!("{lanes} lanes for two shards"))?;
     accessibility::audit_both_themes(lab.0)?;
-    lab.key_on("[data-role=resolve]", "Enter")?;
-    lab.until_text_has("resolve n1 commit")
+    lab.focus_and_press("[data-role=resolve]", "Enter")?;
+    lab.wait_for_scenario_text("resolve n1 commit")
 }
 
 /// Starts, pauses and reverses shard moves and drains a machine, using the keyboard.
@@ -31,28 +31,28 @@ pub(super) fn moves_shards_and_drains_machines(ctx: &mut TestContext<'_>) -> Res
     let text = "network latency 1ms, bandwidth 1MB/s\nshards 6 machines, 2 groups, 2 shards, moves catch-up, balance group-per-shard\n\
                 load 400 keys, values 2kB\nat 1s move s0 to g2\nend 1200ms\n";
     let lab = lab::open(ctx, text)?;
-    lab.0.window.press(".lanes")?;
+    lab.0.window.click_center(".lanes")?;
     lab.0.window.key("End")?;
     lab.wait_for_text("[data-role=shard]", "copying")?;
-    lab.key_on("[aria-label='Pause migration of s0']", "Enter")?;
-    lab.until_text_has("pause-move s0")?;
-    lab.key_on("[aria-label='Drain n3']", "Enter")?;
-    lab.until_text_has("drain n3")?;
+    lab.focus_and_press("[aria-label='Pause migration of s0']", "Enter")?;
+    lab.wait_for_scenario_text("pause-move s0")?;
+    lab.focus_and_press("[aria-label='Drain n3']", "Enter")?;
+    lab.wait_for_scenario_text("drain n3")?;
     let lab =
         lab::open(lab.0, "shards 3 machines, 2 groups, 4 shards\nat 1s move s0 to g2\nend 2s\n")?;
-    lab.0.window.press(".lanes")?;
+    lab.0.window.click_center(".lanes")?;
     lab.0.window.key("End")?;
-    lab.key_on("[aria-label='Revert migration of s0']", "Enter")?;
-    lab.until_text_has("move s0 to g1")?;
+    lab.focus_and_press("[aria-label='Revert migration of s0']", "Enter")?;
+    lab.wait_for_scenario_text("move s0 to g1")?;
     lab.pause()?;
-    lab.key_on("[data-shard=s3]", "Enter")?;
-    lab.key_on("[data-role=move-shard]", "Enter")?;
-    lab.until_text_has("move s3 to g1")?;
+    lab.focus_and_press("[data-shard=s3]", "Enter")?;
+    lab.focus_and_press("[data-role=move-shard]", "Enter")?;
+    lab.wait_for_scenario_text("move s3 to g1")?;
     let lab = lab::open(
         lab.0,
         "shards a: 3 machines, 2 groups, 6 shards\nshards b: 3 machines\nend 4s\n",
     )?;
-    lab.0.window.press(".lanes")?;
+    lab.0.window.click_center(".lanes")?;
     lab.0.window.key("End")?;
     lab.wait_for_text("[data-role=shard-group]", "s0")?;
     for (button, statement) in [
@@ -61,10 +61,10 @@ pub(super) fn moves_shards_and_drains_machines(ctx: &mut TestContext<'_>) -> Res
         ("[aria-label='Remove g1']", "leave a.g1"),
     ] {
         lab.pause()?;
-        lab.key_on(button, "Enter")?;
-        lab.until_text_has(statement)?;
+        lab.focus_and_press(button, "Enter")?;
+        lab.wait_for_scenario_text(statement)?;
     }
-    lab.0.window.press(".lanes")?;
+    lab.0.window.click_center(".lanes")?;
     lab.0.window.key("End")?;
     lab.wait_for_text("[data-group=g3] [data-role=shard]", "s")?;
     lab.wait_for_text("[data-role=throttle]", "Remove migration limit")
@@ -73,29 +73,29 @@ pub(super) fn moves_shards_and_drains_machines(ctx: &mut TestContext<'_>) -> Res
 /// Crashes a participant just after it receives the prepare request, so later messages are lost.
 pub(super) fn crashes_node_at_message(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, &BANK.replace("when n2 prepared crash coordinator\n", ""))?;
-    lab.0.window.press(".lanes")?;
+    lab.0.window.click_center(".lanes")?;
     lab.0.window.key("End")?;
     lab.0.window.click("[data-role=show-messages]")?;
-    let passage =
+    let prepare_message =
         "[...document.querySelectorAll('.passage')].find(it => /prepare /.test(it.textContent))";
-    lab.until("the messages", |lab| {
-        Ok(lab.0.window.run(&format!("return !!{passage}"), &[])? == true)
+    lab.wait_for("the messages", |lab| {
+        Ok(lab.0.window.run(&format!("return !!{prepare_message}"), &[])? == true)
     })?;
     lab.0.window.run(
-        &format!("{passage}.dispatchEvent(new MouseEvent('click', {{ bubbles: true }}))"),
+        &format!("{prepare_message}.dispatchEvent(new MouseEvent('click', {{ bubbles: true }}))"),
         &[],
     )?;
     lab.wait_for_text("[data-role=event-panel]", "Crash coordinator before sending")?;
     // Step to the next message, a vote, and then back to the prepare request.
-    lab.key_on("[data-role=spacetime]", "ArrowDown")?;
+    lab.focus_and_press("[data-role=spacetime]", "ArrowDown")?;
     lab.wait_for_text("[data-role=event-panel]", "Crash coordinator before this")?;
-    let is_chosen = format!("return {passage}.classList.contains('chosen')");
-    lab.until("the next message", |lab| Ok(lab.0.window.run(&is_chosen, &[])? == false))?;
+    let is_selected = format!("return {prepare_message}.classList.contains('chosen')");
+    lab.wait_for("the next message", |lab| Ok(lab.0.window.run(&is_selected, &[])? == false))?;
     lab.0.window.key("ArrowUp")?;
-    lab.until("the prepare request", |lab| Ok(lab.0.window.run(&is_chosen, &[])? == true))?;
+    lab.wait_for("the prepare request", |lab| Ok(lab.0.window.run(&is_selected, &[])? == true))?;
     lab.0.window.click("[data-role=kill-after]")?;
-    lab.until_text_has("at 104.001ms crash n")?;
-    lab.until("a lost message", |lab| Ok(!lab.0.window.find_all(".passage.lost")?.is_empty()))
+    lab.wait_for_scenario_text("at 104.001ms crash n")?;
+    lab.wait_for("a lost message", |lab| Ok(!lab.0.window.find_all(".passage.lost")?.is_empty()))
 }
 
 /// Scans that fan out to every group raise a scatter alert.
@@ -104,12 +104,12 @@ pub(super) fn shows_scatter_alert_and_heat_map(ctx: &mut TestContext<'_>) -> Res
         ctx,
         "shards 3 machines, 2 groups, 4 shards\nload 80 keys\ntraffic c: 20/s, 100% scan\nend 3s\n",
     )?;
-    lab.0.window.press(".lanes")?;
+    lab.0.window.click_center(".lanes")?;
     lab.0.window.key("End")?;
     lab.wait_for_text("[data-role=alerts]", "alert: scatter ratio 100 %, above 5 %")?;
     lab.wait_for_text(".gauges .fault", "scatter ratio")?;
     // Selecting heat map cells lists their operations, and Enter zooms in.
-    lab.key_on("[data-role=heat-frame]", "ArrowRight")?;
+    lab.focus_and_press("[data-role=heat-frame]", "ArrowRight")?;
     for key in
         ["ArrowDown", "Shift+ArrowDown", "Shift+ArrowRight", "Shift+ArrowRight", "Shift+ArrowRight"]
     {
@@ -118,8 +118,8 @@ pub(super) fn shows_scatter_alert_and_heat_map(ctx: &mut TestContext<'_>) -> Res
     lab.wait_for_text("[data-role=heat-chosen]", "s1 to s2, 0")?;
     lab.wait_for_text("[data-role=heat-operations] li", " after ")?;
     lab.0.window.key("Enter")?;
-    lab.until("two rows", |lab| Ok(lab.0.window.find_all("[data-role=heat] li")?.len() == 2))?;
-    lab.0.window.press("[data-role=heat-frame]")?;
+    lab.wait_for("two rows", |lab| Ok(lab.0.window.find_all("[data-role=heat] li")?.len() == 2))?;
+    lab.0.window.click_center("[data-role=heat-frame]")?;
     lab.wait_for_text("[data-role=heat-chosen]", " in flight")?;
     let lab::LabPage(ctx) = lab;
     accessibility::audit(ctx)

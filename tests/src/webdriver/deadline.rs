@@ -53,24 +53,27 @@ mod tests {
         let mut deadline = ProgressDeadline::new(started);
         let mut seconds = (0..1_000).filter_map(|second| {
             let now = started + Duration::from_secs(second);
-            deadline.check_expired(now, || state(second)).map(|why| (second, why))
+            deadline.check_expired(now, || state(second)).map(|reason| (second, reason))
         });
         seconds.next().expect("every wait ends")
     }
 
     #[test]
     fn progress_extends_idle_timeout() {
-        let (after, why) = wait(|_| Some("the same".to_owned()));
-        assert!(after == 31 && why.contains("nothing on the page has changed"), "{after} {why}");
+        let (expired_at, reason) = wait(|_| Some("the same".to_owned()));
+        assert!(
+            expired_at == 31 && reason.contains("nothing on the page has changed"),
+            "{expired_at} {reason}"
+        );
         // A page that changes every 20 s until second 100.
-        let (after, _) = wait(|second| Some((second.min(100) / 20).to_string()));
-        assert_eq!(after, 130);
+        let (expired_at, _) = wait(|second| Some((second.min(100) / 20).to_string()));
+        assert_eq!(expired_at, 130);
     }
 
     #[test]
     fn busy_and_unresponsive_pages_time_out() {
-        let (after, why) = wait(|second| Some(second.to_string()));
-        assert!(after == 240 && why.contains("still changes"), "{after} {why}");
+        let (expired_at, reason) = wait(|second| Some(second.to_string()));
+        assert!(expired_at == 240 && reason.contains("still changes"), "{expired_at} {reason}");
         assert_eq!(wait(|_| None).0, 30);
     }
 }

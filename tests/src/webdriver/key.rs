@@ -3,7 +3,7 @@
 /// Splits a chord such as `Control+Enter` into key codes.
 pub(super) fn chord(chord: &str) -> Vec<String> {
     let names = if chord == "+" { vec!["+"] } else { chord.split('+').collect() };
-    let letter = |name: &str| {
+    let key_code = |name: &str| {
         let code = match name {
             "Backspace" => '\u{E003}',
             "Tab" => '\u{E004}',
@@ -26,7 +26,7 @@ pub(super) fn chord(chord: &str) -> Vec<String> {
         };
         code.to_string()
     };
-    names.into_iter().map(letter).collect()
+    names.into_iter().map(key_code).collect()
 }
 
 #[cfg(test)]
@@ -34,7 +34,7 @@ mod tests {
     use super::chord;
 
     #[test]
-    fn a_chord_is_its_keys_in_order() {
+    fn chord_splits_into_key_codes() {
         assert_eq!(chord("Control+Shift+z"), ["\u{E009}", "\u{E008}", "z"]);
         assert_eq!((chord("?"), chord("+")), (vec!["?".to_owned()], vec!["+".to_owned()]));
     }

@@ -100,8 +100,8 @@ impl Window {
         let address = driver.address();
         await_driver(&agent, &address, || driver.is_running())?;
         let body = json!({ "capabilities": { "alwaysMatch": capabilities } });
-        let answer = call(&agent, "POST", &format!("{address}/session"), &body)?;
-        let id = answer["sessionId"].as_str().ok_or("the driver opened no session")?;
+        let response = call(&agent, "POST", &format!("{address}/session"), &body)?;
+        let id = response["sessionId"].as_str().ok_or("the driver opened no session")?;
         let session = format!("{address}/session/{id}");
         let window = Self { engine, agent, session, _driver: driver };
         let limit = COMMAND_TIMEOUT.as_millis() as u64;
@@ -140,7 +140,7 @@ impl Window {
             Err(error) if is_script_error(&error) => {
                 self.wait("the script to succeed", || self.run_once(script, arguments).map(Some))
             }
-            answer => answer,
+            response => response,
         }
     }
 
@@ -156,10 +156,10 @@ impl Window {
                .then(value => done({{ value }}), error => done({{ error: String(error) }}));"
         );
         let body = json!({ "script": wrapped, "args": arguments });
-        let answer = self.post("/execute/async", &body)?;
-        match answer["error"].as_str() {
+        let response = self.post("/execute/async", &body)?;
+        match response["error"].as_str() {
             Some(error) => Err(error.to_owned()),
-            None => Ok(answer["value"].clone()),
+            None => Ok(response["value"].clone()),
         }
     }
 
@@ -238,7 +238,7 @@ impl Window {
 
     /// Clicks at the centre of the first match, even if it is obscured. Use this for overlapping
     /// SVG shapes, where WebDriver rejects an element click.
-    pub fn press(&self, selector: &str) -> Result<(), String> {
+    pub fn click_center(&self, selector: &str) -> Result<(), String> {
         let Element(id) = self.find(selector)?;
         let origin = json!({ ELEMENT: id });
         let steps = json!([
@@ -254,11 +254,13 @@ impl Window {
     pub fn touch(&self, paths: &[Vec<(f64, f64)>]) -> Result<(), String> {
         let finger = |(number, path): (usize, &Vec<(f64, f64)>)| {
             let mut steps = Vec::new();
-            for (at, (x, y)) in path.iter().enumerate() {
-                let span = if at == 0 { 0 } else { 60 };
+            for (index, (x, y)) in path.iter().enumerate() {
+                let duration_ms = if index == 0 { 0 } else { 60 };
                 let (x, y) = (*x as i64, *y as i64);
-                steps.push(json!({ "type": "pointerMove", "duration": span, "x": x, "y": y }));
-                if at == 0 {
+                steps.push(
+                    json!({ "type": "pointerMove", "duration": duration_ms, "x": x, "y": y }),
+                );
+                if index == 0 {
                     steps.push(json!({ "type": "pointerDown", "button": 0 }));
                 }
             }
@@ -273,19 +275,19 @@ impl Window {
     /// Polls until there is a result or the `ProgressDeadline` expires.
     pub fn wait<T>(
         &self,
-        what: &str,
+        description: &str,
         mut poll: impl FnMut() -> Result<Option<T>, String>,
     ) -> Result<T, String> {
         let mut deadline = ProgressDeadline::new(Instant::now());
         let mut last_error = String::new();
         loop {
             match poll() {
-                Ok(Some(answer)) => return Ok(answer),
+                Ok(Some(response)) => return Ok(response),
                 Ok(None) => last_error.clear(),
                 Err(error) => last_error = format!(" ({error})"),
             }
-            if let Some(why) = deadline.check_expired(Instant::now(), || self.fingerprint()) {
-                return Err(format!("timed out waiting for {what}{last_error}: {why}"));
+            if let Some(reason) = deadline.check_expired(Instant::now(), || self.fingerprint()) {
+                return Err(format!("timed out waiting for {description}{last_error}: {reason}"));
             }
             std::thread::sleep(Duration::from_millis(60));
         }
@@ -313,14 +315,14 @@ impl Window {
                 &json!({ "script": script, "args": [] }),
             )?;
         }
-        let answer = self.diagnostic_call("GET", "/screenshot", &Value::Null)?;
-        paths::write(file, decode_base64(&answer)?)
+        let response = self.diagnostic_call("GET", "/screenshot", &Value::Null)?;
+        paths::write(file, decode_base64(&response)?)
     }
 
     /// Prints to PDF. Not supported by every driver.
     pub fn print(&self) -> Result<Vec<u8>, String> {
-        let answer = self.post("/print", &json!({}))?;
-        decode_base64(&answer)
+        let response = self.post("/print", &json!({}))?;
+        decode_base64(&response)
     }
 
     /// Console messages (Chromium only).
@@ -330,8 +332,8 @@ impl Window {
             .unwrap_or(Value::Null);
         let entries = log.as_array().into_iter().flatten();
         let line = |entry: &Value| {
-            let word = |name: &str| entry[name].as_str().unwrap_or_default().to_owned();
-            format!("{}: {}", word("level"), word("message"))
+            let field = |name: &str| entry[name].as_str().unwrap_or_default().to_owned();
+            format!("{}: {}", field("level"), field("message"))
         };
         entries.map(line).collect()
     }
@@ -343,13 +345,13 @@ impl Window {
 
     /// False if the page runs timers but renders no frame in time, which means that the browser hung.
     #[must_use]
-    pub fn is_rendering(&self, within: Duration) -> bool {
+    pub fn is_rendering(&self, timeout: Duration) -> bool {
         let script = "const [within, done] = arguments;
              requestAnimationFrame(() => done('drawn'));
              setTimeout(() => done('stopped'), within);";
-        let body = json!({ "script": script, "args": [within.as_millis() as u64] });
+        let body = json!({ "script": script, "args": [timeout.as_millis() as u64] });
         match self.diagnostic_call("POST", "/execute/async", &body) {
-            Ok(answer) => answer == "drawn",
+            Ok(response) => response == "drawn",
             Err(_) => true,
         }
     }
@@ -374,7 +376,9 @@ impl Drop for Window {
     }
 }
 
-fn decode_base64(answer: &Value) -> Result<Vec<u8>, String> {
-    let text = answer.as_str().ok_or("expected a base64 string from the browser")?;
-    BASE64_STANDARD.decode(text).map_err(|error| format!("invalid base64 from the browser: {error}"))
+fn decode_base64(response: &Value) -> Result<Vec<u8>, String> {
+    let text = response.as_str().ok_or("expected a base64 string from the browser")?;
+    BASE64_STANDARD
+        .decode(text)
+        .map_err(|error| format!("invalid base64 from the browser: {error}"))
 }

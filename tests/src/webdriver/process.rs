@@ -10,9 +10,9 @@ pub(super) struct Process(pub(super) Child);
 impl Process {
     /// Starts a program without input and output.
     pub(super) fn start(command: &mut Command) -> Result<Self, String> {
-        let quiet = command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
-        let program = quiet.get_program().to_owned();
-        quiet.spawn().map(Self).map_err(|error| format!("{}: {error}", program.display()))
+        let command = command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
+        let program = command.get_program().to_owned();
+        command.spawn().map(Self).map_err(|error| format!("{}: {error}", program.display()))
     }
 
     pub(super) fn is_running(&mut self) -> bool {

@@ -47,7 +47,7 @@ pub(super) fn call(
     if response.status().is_success() {
         return Ok(value["value"].clone());
     }
-    let problem = &value["value"];
-    let field = |name: &str| problem[name].as_str().unwrap_or_default();
+    let error = &value["value"];
+    let field = |name: &str| error[name].as_str().unwrap_or_default();
     Err(format!("{}: {}", field("error"), field("message").lines().next().unwrap_or_default()))
 }

@@ -72,15 +72,18 @@ fn first_violation(labs: Registry, scenario: &str) -> Option<String> {
 
 /// Asserts that a failing scenario shrinks to at most `max_statements` and still fails.
 pub fn assert_shrinks(labs: Registry, scenario: &str, max_statements: usize) {
-    let violation = |text: &str| {
+    let expect_violation = |text: &str| {
         first_violation(labs, text).unwrap_or_else(|| panic!("expected a violation in\n{text}"))
     };
-    let mut shrink = Shrinker::new(labs, scenario, &violation(scenario));
-    let before = shrink.remaining_statements();
-    while !shrink.step() {}
-    let (after, text) = (shrink.remaining_statements(), shrink.text());
-    assert!(after <= max_statements && after < before, "shrank only from {before} to {after} statements:\n{text}");
-    violation(&text);
+    let mut shrinker = Shrinker::new(labs, scenario, &expect_violation(scenario));
+    let before = shrinker.remaining_statements();
+    while !shrinker.step() {}
+    let (after, text) = (shrinker.remaining_statements(), shrinker.text());
+    assert!(
+        after <= max_statements && after < before,
+        "shrank only from {before} to {after} statements:\n{text}"
+    );
+    expect_violation(&text);
 }
 
 /// Like [`assert_shrinks`], but only in soak runs: shrinking a long fault schedule takes minutes.

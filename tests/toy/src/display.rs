@@ -30,7 +30,9 @@ pub fn request(request: &Request) -> String {
 #[must_use]
 pub fn event(event: &TokenEvent, nodes: &NodeTable) -> EventDescription {
     let (kind, text) = match event {
-        TokenEvent::Acquired(seq) => ("acquired", format!("acquires the token with sequence number {seq}")),
+        TokenEvent::Acquired(seq) => {
+            ("acquired", format!("acquires the token with sequence number {seq}"))
+        }
         TokenEvent::Passed(to) => ("passed", format!("passes the token to {}", nodes.name(*to))),
     };
     EventDescription::new(TimelineLane::Protocol, kind, text)

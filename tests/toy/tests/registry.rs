@@ -25,7 +25,7 @@ fn events(session: &Session, kind: &str) -> Vec<EventView> {
 
 #[test]
 fn keywords_are_completed() {
-    for (typed, keyword) in [
+    for (prefix, keyword) in [
         ("to", "toy"),
         ("toy a: 3 nodes, ev", "every"),
         ("bug double", "double-token"),
@@ -34,8 +34,8 @@ fn keywords_are_completed() {
         ("toy 3 nodes\nexpect one-", "one-token"),
         ("toy 3 nodes\nexpect pass", "passes"),
     ] {
-        let completions = complete(LABS, typed, typed.len() as u32);
-        assert!(completions.iter().any(|it| it.word == keyword), "{typed}: {completions:?}");
+        let completions = complete(LABS, prefix, prefix.len() as u32);
+        assert!(completions.iter().any(|it| it.word == keyword), "{prefix}: {completions:?}");
     }
 }
 
@@ -54,7 +54,7 @@ fn keywords_are_in_the_reference_with_valid_examples() {
         let entry = section.entries.iter().find(|it| it.keyword == keyword).expect(keyword);
         assert!(!entry.description.is_empty());
         let cluster = if keyword == "toy" { "" } else { "toy a: 3 nodes, every 100ms\n" };
-        run(&format!("{cluster}{}\nend 1s", entry.line));
+        run(&format!("{cluster}{}\nend 1s", entry.example));
     }
 }
 
@@ -134,10 +134,10 @@ fn faults_never_duplicate_the_token() {
 
 #[test]
 fn lab_command_reaches_its_node() {
-    let held = run(&format!("{THREE_NODES}\nat 150ms hold n2 600ms"));
-    let all = held.events(0, held.event_count());
-    assert!(all.iter().any(|it| it.text == "hold the token for 600ms"));
-    assert!(events(&held, "passed").len() + 3 <= events(&run(THREE_NODES), "passed").len());
+    let session = run(&format!("{THREE_NODES}\nat 150ms hold n2 600ms"));
+    let trace = session.events(0, session.event_count());
+    assert!(trace.iter().any(|it| it.text == "hold the token for 600ms"));
+    assert!(events(&session, "passed").len() + 3 <= events(&run(THREE_NODES), "passed").len());
 }
 
 #[test]

@@ -38,7 +38,7 @@ pub struct Diagnostic {
     message: String,
     suggestion: Option<String>,
     #[serde(rename = "mild")]
-    mild: bool,
+    is_warning: bool,
 }
 
 /// The result of `parse`.
@@ -47,7 +47,7 @@ pub struct Parsed {
     title: String,
     summary: String,
     #[serde(rename = "printed")]
-    printed: String,
+    canonical_text: String,
     diagnostics: Vec<Diagnostic>,
     link: String,
 }
@@ -65,7 +65,7 @@ pub struct Report {
     metrics: Vec<Metric>,
     diagnostics: Vec<Diagnostic>,
     #[serde(rename = "remarks")]
-    remarks: Vec<Diagnostic>,
+    runtime_warnings: Vec<Diagnostic>,
 }
 
 /// The result of `sweep` for one seed.
@@ -76,10 +76,10 @@ pub struct SeedReport {
     pub holds: bool,
     /// The failed expectations, each with the measured value.
     #[serde(rename = "failed")]
-    pub failed: Vec<String>,
+    pub failure_details: Vec<String>,
     /// The failed expectations as written in the scenario.
     #[serde(rename = "broken")]
-    pub broken: Vec<String>,
+    pub failed_expectations: Vec<String>,
     /// The number of undecided expectations.
     pub undecided: u32,
     /// Expectations about invariants that the run never exercised.
@@ -94,8 +94,8 @@ fn diagnostics(session: &Session) -> Vec<Diagnostic> {
     convert_diagnostics(session.diagnostics())
 }
 
-fn convert_diagnostics(found: Vec<session::Diagnostic>) -> Vec<Diagnostic> {
-    found
+fn convert_diagnostics(diagnostics: Vec<session::Diagnostic>) -> Vec<Diagnostic> {
+    diagnostics
         .into_iter()
         .map(|item| Diagnostic {
             line: item.line,
@@ -103,12 +103,12 @@ fn convert_diagnostics(found: Vec<session::Diagnostic>) -> Vec<Diagnostic> {
             end: item.end,
             message: item.message,
             suggestion: item.suggestion,
-            mild: item.is_warning,
+            is_warning: item.is_warning,
         })
         .collect()
 }
 
-fn truncated(session: &Session) -> Option<String> {
+fn truncation_reason(session: &Session) -> Option<String> {
     session.truncated().map(|truncated| truncated.message())
 }
 
@@ -124,7 +124,7 @@ impl Report {
         Self {
             title: session.title(),
             ok: session.holds(),
-            truncated: truncated(session),
+            truncated: truncation_reason(session),
             end_us: session.end().0,
             events: session.event_count(),
             hash: hash(session),
@@ -150,7 +150,7 @@ impl Report {
                 })
                 .collect(),
             diagnostics: diagnostics(session),
-            remarks: convert_diagnostics(session.runtime_warnings()),
+            runtime_warnings: convert_diagnostics(session.runtime_warnings()),
         }
     }
 }
@@ -161,7 +161,7 @@ impl Parsed {
         Self {
             title: session.title(),
             summary: session.summary(),
-            printed: session.canonical_text(),
+            canonical_text: session.canonical_text(),
             diagnostics: diagnostics(session),
             link: session.link(),
         }
@@ -174,11 +174,11 @@ impl SeedReport {
         let mut report = Self {
             seed,
             holds: session.holds(),
-            failed: Vec::new(),
-            broken: Vec::new(),
+            failure_details: Vec::new(),
+            failed_expectations: Vec::new(),
             undecided: 0,
             untested: Vec::new(),
-            truncated: truncated(session),
+            truncated: truncation_reason(session),
             diagnostics: diagnostics(session),
             hash: hash(session),
         };
@@ -188,8 +188,8 @@ impl SeedReport {
                 _ if verdict.is_undecided() => report.undecided += 1,
                 Some(true) => {}
                 Some(false) | None => {
-                    report.failed.push(format!("{}: {}", verdict.text, verdict.measured));
-                    report.broken.push(verdict.text);
+                    report.failure_details.push(format!("{}: {}", verdict.text, verdict.measured));
+                    report.failed_expectations.push(verdict.text);
                 }
             }
         }

@@ -36,15 +36,15 @@ const RELOAD_ABOVE_BYTES: u32 = 128 << 20;
 #[derive(Clone, Copy, PartialEq)]
 enum Route {
     Start,
-    ChooseKey,
+    ShardKeyAdvisor,
     Lab,
 }
 
 impl Route {
     fn of(url_state: &UrlState) -> Self {
-        match url_state.link.as_str() {
+        match url_state.encoded_scenario.as_str() {
             "" => Self::Start,
-            url::CHOOSE_KEY_ROUTE => Self::ChooseKey,
+            url::CHOOSE_KEY_ROUTE => Self::ShardKeyAdvisor,
             _ => Self::Lab,
         }
     }
@@ -87,15 +87,15 @@ pub fn App(
             }
             EitherOf4::A(view! { <Gallery is_return_visit=scroll.is_some() search=search /> })
         }
-        Route::ChooseKey => {
+        Route::ShardKeyAdvisor => {
             document().set_title("Shard key advisor · Shardlab");
             scroll_to(0.0, 0);
             EitherOf4::B(view! { <ShardKeyAdvisor /> })
         }
         Route::Lab => match all_labs.get() {
-            Some(labs) => {
-                EitherOf4::C(view! { <Provider value=labs><LabRoute url_state=url_state /></Provider> })
-            }
+            Some(labs) => EitherOf4::C(
+                view! { <Provider value=labs><LabRoute url_state=url_state /></Provider> },
+            ),
             None => EitherOf4::D(loading.run()),
         },
     }
@@ -118,13 +118,13 @@ fn LabRoute(url_state: ReadSignal<UrlState>) -> impl IntoView {
 fn OpenScenario(url_state: ReadSignal<UrlState>, on_other_scenario: Callback<()>) -> impl IntoView {
     let initial = url_state.get_untracked();
     let embed = initial.embed;
-    let (text, notice) = resolve(&initial.link);
+    let (text, notice) = resolve(&initial.encoded_scenario);
     let started = wall_clock_ms();
     let player = lab::open(use_labs(), &text, &initial);
     let ready = RwSignal::new(wall_clock_ms() - started < SLOW_OPEN_MS);
     set_timeout(move || _ = ready.try_set(true), Duration::ZERO);
     scroll_to(0.0, 0);
-    if !embed && initial.at.is_none() {
+    if !embed && initial.time_micros.is_none() {
         player.play();
     }
     Effect::new(move || {
@@ -132,24 +132,24 @@ fn OpenScenario(url_state: ReadSignal<UrlState>, on_other_scenario: Callback<()>
         document().set_title(&format!("{} · Shardlab", player.read(Session::title)));
     });
 
-    let synced_link = StoredValue::new(initial.link);
+    let synced_link = StoredValue::new(initial.encoded_scenario);
     let navigate = move |url_state: &UrlState| {
         if Route::of(url_state) != Route::Lab {
             return;
         }
-        let (text, notice) = resolve(&url_state.link);
+        let (text, notice) = resolve(&url_state.encoded_scenario);
         if url_state.embed == embed
             && notice.is_none()
             && same_scenario(&player.text.read_untracked(), &text)
         {
             restore(player, &text, url_state);
-            synced_link.set_value(url_state.link.clone());
+            synced_link.set_value(url_state.encoded_scenario.clone());
         } else {
             on_other_scenario.run(());
         }
     };
     Effect::watch(move || url_state.get(), move |url_state, _, _| navigate(url_state), false);
-    use_interval_fn(move || write_url(&lab::address_of(player, embed), synced_link), URL_SYNC_MS);
+    use_interval_fn(move || write_url(&lab::url_state_of(player, embed), synced_link), URL_SYNC_MS);
 
     view! {
         <Show when=move || ready.get() fallback=|| view! { <main class="shell-body"><p role="status">"Opening the lab …"</p></main> }>
@@ -164,7 +164,7 @@ fn restore(player: Player, text: &str, url_state: &UrlState) {
         player.edit(text);
     }
     player.pause();
-    player.seek(url_state.at.unwrap_or(0));
+    player.seek(url_state.time_micros.unwrap_or(0));
     player.selection.set(url_state.selection.clone());
     player
         .stage_mode
@@ -175,24 +175,27 @@ fn restore(player: Player, text: &str, url_state: &UrlState) {
 fn write_url(state: &UrlState, synced_link: StoredValue<String>) {
     let current = url::current();
     // An unexpected link may be a navigation whose `hashchange` event is still pending. Skip one update.
-    if current.link != state.link && current.link != *synced_link.read_value() {
-        synced_link.set_value(current.link);
+    if current.encoded_scenario != state.encoded_scenario
+        && current.encoded_scenario != *synced_link.read_value()
+    {
+        synced_link.set_value(current.encoded_scenario);
         return;
     }
-    if current.link != state.link && url::gallery_name(&current.link).is_none() {
+    if current.encoded_scenario != state.encoded_scenario
+        && url::gallery_name(&current.encoded_scenario).is_none()
+    {
         url::push(state);
     } else if current != *state {
         url::replace(state);
     }
-    synced_link.set_value(state.link.clone());
+    synced_link.set_value(state.encoded_scenario.clone());
 }
 
 /// The scenario text of a link, with a notice if the link is damaged or unknown.
 fn resolve(link: &str) -> (String, Option<Notice>) {
     if let Some(name) = url::gallery_name(link) {
         let text = scenarios::source_of(name);
-        let not_found =
-            || format!("Scenario “{name}” was not found in the gallery.");
+        let not_found = || format!("Scenario “{name}” was not found in the gallery.");
         let notice = text.is_empty().then(|| Notice::new(NoticeLevel::Error, not_found()));
         return (text, notice);
     }

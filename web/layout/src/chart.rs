@@ -13,8 +13,8 @@ pub struct Axis {
     pub low: f64,
     pub high: f64,
     pub log: bool,
-    pub from: f64,
-    pub to: f64,
+    pub start_px: f64,
+    pub end_px: f64,
 }
 
 /// The largest of 1, 2 or 5 times a power of ten that is not above `value`.
@@ -27,19 +27,19 @@ fn round_down(value: f64) -> f64 {
 impl Axis {
     /// An axis with round bounds that covers all values. A linear axis starts at zero.
     #[must_use]
-    pub fn fit(values: impl Iterator<Item = f64>, log: bool, from: f64, to: f64) -> Self {
+    pub fn fit(values: impl Iterator<Item = f64>, log: bool, start_px: f64, end_px: f64) -> Self {
         let valid = values.filter(|value| value.is_finite() && (!log || *value > 0.0));
-        let ends = valid.fold(None, |ends: Option<(f64, f64)>, value| {
-            Some(ends.map_or((value, value), |(low, high)| (low.min(value), high.max(value))))
+        let bounds = valid.fold(None, |bounds: Option<(f64, f64)>, value| {
+            Some(bounds.map_or((value, value), |(low, high)| (low.min(value), high.max(value))))
         });
-        let (low, high) = ends.unwrap_or((1.0, 1.0));
+        let (low, high) = bounds.unwrap_or((1.0, 1.0));
         let high = if high > 0.0 { high } else { 1.0 };
         let top = round_up(high);
         if log {
             let low = round_down(low);
-            Self { low, high: top.max(low * 10.0), log, from, to }
+            Self { low, high: top.max(low * 10.0), log, start_px, end_px }
         } else {
-            Self { low: 0.0, high: top, log, from, to }
+            Self { low: 0.0, high: top, log, start_px, end_px }
         }
     }
 
@@ -54,12 +54,13 @@ impl Axis {
 
     #[must_use]
     pub fn to_pixel(self, value: f64) -> f64 {
-        self.from + self.fraction(value.min(self.high)).clamp(0.0, 1.0) * (self.to - self.from)
+        self.start_px
+            + self.fraction(value.min(self.high)).clamp(0.0, 1.0) * (self.end_px - self.start_px)
     }
 
     #[must_use]
     pub fn to_value(self, pixel: f64) -> f64 {
-        let fraction = ((pixel - self.from) / (self.to - self.from)).clamp(0.0, 1.0);
+        let fraction = ((pixel - self.start_px) / (self.end_px - self.start_px)).clamp(0.0, 1.0);
         if self.log {
             self.low
                 * f64::exp(fraction * f64::log10(self.high / self.low) * core::f64::consts::LN_10)
@@ -71,25 +72,28 @@ impl Axis {
     /// Round values at least `gap` pixels apart.
     #[must_use]
     pub fn ticks(self, gap: f64) -> Vec<f64> {
-        let max_ticks = ((self.to - self.from).abs() / gap).max(1.0);
+        let max_ticks = ((self.end_px - self.start_px).abs() / gap).max(1.0);
         if !self.log {
             let step = tick_step((self.high - self.low) / max_ticks);
             let count = ((self.high - self.low) / step * 1.000_001) as u32;
-            return (0..=count.min(100)).map(|at| self.low + f64::from(at) * step).collect();
+            return (0..=count.min(100)).map(|index| self.low + f64::from(index) * step).collect();
         }
         let decades = f64::log10(self.high / self.low);
         // Subdivide decades or skip some, depending on the space.
         let factors: &[f64] = match max_ticks / decades {
-            many if many >= 3.0 => &[1.0, 2.0, 5.0],
-            many if many >= 2.0 => &[1.0, 3.0],
+            ticks_per_decade if ticks_per_decade >= 3.0 => &[1.0, 2.0, 5.0],
+            ticks_per_decade if ticks_per_decade >= 2.0 => &[1.0, 3.0],
             _ => &[1.0],
         };
         let stride = (decades / max_ticks).ceil().max(1.0) as i32;
         let first = self.low.log10().floor() as i32;
         let last = self.high.log10().ceil() as i32;
         let powers = (first..=last).filter(|power| (power - first) % stride == 0);
-        let all = powers.flat_map(|power| factors.iter().map(move |by| by * 10_f64.powi(power)));
-        all.filter(|value| self.low * 0.999 <= *value && *value <= self.high * 1.001).collect()
+        let candidates =
+            powers.flat_map(|power| factors.iter().map(move |factor| factor * 10_f64.powi(power)));
+        candidates
+            .filter(|value| self.low * 0.999 <= *value && *value <= self.high * 1.001)
+            .collect()
     }
 }
 
@@ -100,7 +104,8 @@ fn round_up(value: f64) -> f64 {
         return below;
     }
     let power = crate::decade(below * 1.000_001);
-    let next = [2.0, 5.0, 10.0].into_iter().map(|by| by * power).find(|next| *next > below * 1.01);
+    let next =
+        [2.0, 5.0, 10.0].into_iter().map(|factor| factor * power).find(|next| *next > below * 1.01);
     next.unwrap_or(power * 10.0)
 }
 
@@ -135,8 +140,8 @@ impl AxisSpec {
 
     /// Rounds to six decimals.
     fn csv_cell(self, value: f64) -> String {
-        let by = if self.unit == "%" { 1e8 } else { 1e6 };
-        ((value * by).round() / 1e6).to_string()
+        let factor = if self.unit == "%" { 1e8 } else { 1e6 };
+        ((value * factor).round() / 1e6).to_string()
     }
 }
 
@@ -201,7 +206,7 @@ impl Plot {
             format!("{description}, faults shaded")
         };
         match self.bands.iter().map(format).collect::<Vec<_>>().join(", ") {
-            none if none.is_empty() => description,
+            bands if bands.is_empty() => description,
             bands => format!("{description}; expected over the whole run: {bands}"),
         }
     }
@@ -227,8 +232,9 @@ impl Plot {
     pub fn endpoints(&self, x_axis: Axis, y_axis: Axis) -> Vec<(f64, f64)> {
         let end = |line: &PlotSeries| {
             let valid = line.points.iter().rev().find_map(|(x, y)| Some((*x, (*y)?)));
-            valid
-                .map_or((x_axis.to, y_axis.from), |(x, y)| (x_axis.to_pixel(x), y_axis.to_pixel(y)))
+            valid.map_or((x_axis.end_px, y_axis.start_px), |(x, y)| {
+                (x_axis.to_pixel(x), y_axis.to_pixel(y))
+            })
         };
         self.lines.iter().map(end).collect()
     }
@@ -236,26 +242,25 @@ impl Plot {
     /// Counts later series that share a segment with this one, which must be drawn wider to stay
     /// visible.
     #[must_use]
-    pub fn overlap_count(&self, at: usize) -> usize {
-        let Some(line) = self.lines.get(at) else { return 0 };
+    pub fn overlap_count(&self, index: usize) -> usize {
+        let Some(line) = self.lines.get(index) else { return 0 };
         let covers = |other: &&PlotSeries| {
             let pairs = line.points.iter().zip(&other.points);
-            let same: Vec<bool> = pairs.map(|(one, two)| one.1.is_some() && one == two).collect();
-            same.windows(2).any(|two| two == [true, true])
+            let same: Vec<bool> = pairs.map(|(a, b)| a.1.is_some() && a == b).collect();
+            same.windows(2).any(|pair| pair == [true, true])
         };
-        self.lines[at + 1..].iter().filter(covers).count()
+        self.lines[index + 1..].iter().filter(covers).count()
     }
 
     /// Cursor text: every series' value at an x value, or the nearest scatter point.
     #[must_use]
-    pub fn readout(&self, at: f64) -> String {
+    pub fn readout(&self, cursor_x: f64) -> String {
         let format_value =
             |y: Option<f64>| y.map_or_else(|| "–".to_owned(), |y| self.y_axis.format_value(y));
         if self.is_scatter() {
-            let distance = |line: &&PlotSeries| (line.points[0].0 - at).abs();
-            let near =
-                self.lines.iter().min_by(|one, other| distance(one).total_cmp(&distance(other)));
-            return near.map_or_else(String::new, |line| {
+            let distance = |line: &&PlotSeries| (line.points[0].0 - cursor_x).abs();
+            let nearest = self.lines.iter().min_by(|a, b| distance(a).total_cmp(&distance(b)));
+            return nearest.map_or_else(String::new, |line| {
                 let (x, y) = line.points[0];
                 let (x_axis, y_axis) = (self.x_axis, self.y_axis);
                 format!(
@@ -271,8 +276,8 @@ impl Plot {
         let lines = self
             .lines
             .iter()
-            .map(|line| format!("{} {}", line.name, format_value(line.value_at(at))));
-        format!("{}: {}", self.x_axis.format_value(at), lines.collect::<Vec<_>>().join(", "))
+            .map(|line| format!("{} {}", line.name, format_value(line.value_at(cursor_x))));
+        format!("{}: {}", self.x_axis.format_value(cursor_x), lines.collect::<Vec<_>>().join(", "))
     }
 
     /// CSV rows: one per x value with a column per series, or one per scatter point.
@@ -294,8 +299,8 @@ impl Plot {
         let mut positions: Vec<f64> = Vec::new();
         for line in &self.lines {
             for (x, _) in &line.points {
-                if let Err(at) = positions.binary_search_by(|position| position.total_cmp(x)) {
-                    positions.insert(at, *x);
+                if let Err(index) = positions.binary_search_by(|position| position.total_cmp(x)) {
+                    positions.insert(index, *x);
                 }
             }
         }
@@ -313,22 +318,22 @@ impl Plot {
 #[must_use]
 pub fn line_path(points: &[(f64, Option<f64>)], x_axis: Axis, y_axis: Axis) -> String {
     let mut path = String::new();
-    let mut pen = 'M';
+    let mut command = 'M';
     for (x, y) in points {
         let Some(y) = y.filter(|y| y.is_finite()) else {
-            pen = 'M';
+            command = 'M';
             continue;
         };
         let _ = write!(
             path,
-            "{pen}{} {}",
+            "{command}{} {}",
             format_px(x_axis.to_pixel(*x)),
             format_px(y_axis.to_pixel(y))
         );
-        if pen == 'M' {
+        if command == 'M' {
             path.push_str("h0");
         }
-        pen = 'L';
+        command = 'L';
     }
     path
 }
@@ -340,14 +345,14 @@ pub fn spread_labels(preferred: &[f64], gap: f64, low: f64, high: f64) -> Vec<f6
     order.sort_by(|a, b| preferred[*a].total_cmp(&preferred[*b]));
     let mut positions = preferred.to_vec();
     let mut min = low;
-    for at in &order {
-        positions[*at] = positions[*at].max(min);
-        min = positions[*at] + gap;
+    for index in &order {
+        positions[*index] = positions[*index].max(min);
+        min = positions[*index] + gap;
     }
     let mut max = high;
-    for at in order.iter().rev() {
-        positions[*at] = positions[*at].min(max);
-        max = positions[*at] - gap;
+    for index in order.iter().rev() {
+        positions[*index] = positions[*index].min(max);
+        max = positions[*index] - gap;
     }
     positions
 }
@@ -358,23 +363,24 @@ pub fn spread_labels(preferred: &[f64], gap: f64, low: f64, high: f64) -> Vec<f6
 pub fn place_scatter_labels(
     points: &[(f64, f64)],
     widths: &[f64],
-    (min, right): (f64, f64),
+    (min_x, max_x): (f64, f64),
 ) -> Vec<Option<(f64, f64)>> {
     const LABEL_HEIGHT: f64 = 13.0;
     // Left edge, vertical center and width of each point and each label placed so far.
-    let mut taken: Vec<(f64, f64, f64)> = points.iter().map(|(x, y)| (x - 4.0, *y, 8.0)).collect();
+    let mut occupied: Vec<(f64, f64, f64)> =
+        points.iter().map(|(x, y)| (x - 4.0, *y, 8.0)).collect();
     let position = |((x, y), label_width): (&(f64, f64), &f64)| {
         let offsets = [0.0, -7.0, 7.0, -14.0, 14.0, -28.0, 28.0, -42.0, 42.0];
-        let sides = offsets.into_iter().flat_map(|by| [(8.0, by), (-8.0 - label_width, by)]);
-        let free = sides.map(|(by_x, by_y)| (x + by_x, y + by_y)).find(|(left, middle)| {
-            let is_clear = |(from, at, width): &(f64, f64, f64)| {
-                (middle - at).abs() >= LABEL_HEIGHT - 2.0
-                    || left + label_width <= *from
-                    || from + width <= *left
+        let sides = offsets.into_iter().flat_map(|dy| [(8.0, dy), (-8.0 - label_width, dy)]);
+        let free = sides.map(|(dx, dy)| (x + dx, y + dy)).find(|(left, middle)| {
+            let is_clear = |(other_left, other_middle, width): &(f64, f64, f64)| {
+                (middle - other_middle).abs() >= LABEL_HEIGHT - 2.0
+                    || left + label_width <= *other_left
+                    || other_left + width <= *left
             };
-            *left >= min && left + label_width <= right && taken.iter().all(is_clear)
+            *left >= min_x && left + label_width <= max_x && occupied.iter().all(is_clear)
         })?;
-        taken.push((free.0, free.1, *label_width));
+        occupied.push((free.0, free.1, *label_width));
         Some(free)
     };
     points.iter().zip(widths).map(position).collect()
@@ -405,15 +411,17 @@ pub fn heat_map_paths(
         while from < cells.len() {
             // Merge adjacent cells of the same shade.
             let level = shade(cells[from]);
-            let same = cells[from..].iter().take_while(|cell| shade(**cell) == level).count();
+            let run_length = cells[from..].iter().take_while(|cell| shade(**cell) == level).count();
             if level > 0 {
                 let (x, y) =
                     (format_px(from as f64 * cell_width), format_px(row as f64 * cell_height));
-                let (run_width, run_height) =
-                    (format_px(same as f64 * cell_width), format_px((cell_height - 1.0).max(0.5)));
+                let (run_width, run_height) = (
+                    format_px(run_length as f64 * cell_width),
+                    format_px((cell_height - 1.0).max(0.5)),
+                );
                 let _ = write!(paths[level - 1], "M{x} {y}h{run_width}v{run_height}h-{run_width}z");
             }
-            from += same;
+            from += run_length;
         }
     }
     paths
@@ -449,7 +457,7 @@ mod tests {
     }
 
     #[test]
-    fn axes_end_at_round_amounts() {
+    fn axis_bounds_are_rounded() {
         let axis = Axis::fit([3.0, 17.0].into_iter(), false, 0.0, 100.0);
         assert_eq!((axis.low, axis.high), (0.0, 20.0));
         assert_eq!(axis.ticks(24.0), [0.0, 5.0, 10.0, 15.0, 20.0]);
@@ -486,8 +494,8 @@ mod tests {
     }
 
     #[test]
-    fn a_line_breaks_where_nothing_was_measured() {
-        let axis = Axis { low: 0.0, high: 10.0, log: false, from: 0.0, to: 10.0 };
+    fn line_path_has_gaps_for_missing_data() {
+        let axis = Axis { low: 0.0, high: 10.0, log: false, start_px: 0.0, end_px: 10.0 };
         let points = [(0.0, Some(1.0)), (1.0, Some(2.0)), (2.0, None), (3.0, Some(4.0))];
         assert_eq!(line_path(&points, axis, axis), "M0 1h0L1 2M3 4h0");
     }
@@ -503,12 +511,16 @@ mod tests {
         let points = [(50.0, 50.0), (52.0, 52.0), (90.0, 50.0)];
         let positions = place_scatter_labels(&points, &[20.0, 20.0, 20.0], (0.0, 100.0));
         assert_eq!(positions[0], Some((58.0, 50.0)));
-        assert_eq!(positions[2], Some((62.0, 36.0)), "a label near the right edge should go left of its point");
+        assert_eq!(
+            positions[2],
+            Some((62.0, 36.0)),
+            "a label near the right edge should go left of its point"
+        );
         assert!(positions.iter().flatten().all(|position| position.0 + 20.0 <= 100.0));
-        let crowd = vec![(50.0, 50.0); 40];
-        assert!(place_scatter_labels(&crowd, &[20.0; 40], (0.0, 100.0)).contains(&None));
+        let coincident = vec![(50.0, 50.0); 40];
+        assert!(place_scatter_labels(&coincident, &[20.0; 40], (0.0, 100.0)).contains(&None));
         assert!(
-            place_scatter_labels(&crowd, &[20.0; 40], (40.0, 100.0))
+            place_scatter_labels(&coincident, &[20.0; 40], (40.0, 100.0))
                 .iter()
                 .flatten()
                 .all(|it| it.0 >= 40.0)
@@ -531,7 +543,7 @@ mod tests {
         let line = |values: [f64; 4]| PlotSeries {
             name: String::new(),
             color: 0,
-            points: (0..4).map(|at| (f64::from(at), Some(values[at as usize]))).collect(),
+            points: (0..4).map(|index| (f64::from(index), Some(values[index as usize]))).collect(),
         };
         let lines = vec![
             line([9.0, 9.0, 9.0, 4.0]),
@@ -539,7 +551,11 @@ mod tests {
             line([9.0, 1.0, 5.0, 1.0]),
         ];
         let plot = Plot { lines, ..Plot::default() };
-        assert_eq!([0, 1, 2].map(|at| plot.overlap_count(at)), [1, 0, 0], "crossing at one point should not count as overlap");
+        assert_eq!(
+            [0, 1, 2].map(|index| plot.overlap_count(index)),
+            [1, 0, 0],
+            "crossing at one point should not count as overlap"
+        );
     }
 
     #[test]

@@ -17,13 +17,16 @@ impl Chord {
         if length < 1.0 {
             return Self { start: from, end: to };
         }
-        let (ux, uy) = ((to.x - from.x) / length, (to.y - from.y) / length);
-        let (sx, sy) = (-uy * shift, ux * shift);
+        let (unit_x, unit_y) = ((to.x - from.x) / length, (to.y - from.y) / length);
+        let (shift_x, shift_y) = (-unit_y * shift, unit_x * shift);
         let trimmed_length = (length - from_radius - to_radius).max(0.0);
-        let start = Point::new(from.x + ux * from_radius + sx, from.y + uy * from_radius + sy);
+        let start = Point::new(
+            from.x + unit_x * from_radius + shift_x,
+            from.y + unit_y * from_radius + shift_y,
+        );
         Self {
             start,
-            end: Point::new(start.x + ux * trimmed_length, start.y + uy * trimmed_length),
+            end: Point::new(start.x + unit_x * trimmed_length, start.y + unit_y * trimmed_length),
         }
     }
 
@@ -68,14 +71,14 @@ impl Chord {
 
 /// The fraction of a message's transit time that has elapsed.
 #[must_use]
-pub fn progress(sent: u64, due: u64, now: u64) -> f64 {
-    if now <= sent {
+pub fn progress(sent_at: u64, arrives_at: u64, now: u64) -> f64 {
+    if now <= sent_at {
         return 0.0;
     }
-    if now >= due || due <= sent {
+    if now >= arrives_at || arrives_at <= sent_at {
         return 1.0;
     }
-    (now - sent) as f64 / (due - sent) as f64
+    (now - sent_at) as f64 / (arrives_at - sent_at) as f64
 }
 
 #[must_use]
@@ -108,9 +111,9 @@ mod tests {
     }
 
     #[test]
-    fn a_chord_from_a_point_to_itself_is_harmless() {
-        let here = Point::new(5.0, 5.0);
-        assert_eq!(Chord::between(here, 9.0, here, 9.0, 1.0).at(0.5), here);
+    fn zero_length_chord_is_a_point() {
+        let point = Point::new(5.0, 5.0);
+        assert_eq!(Chord::between(point, 9.0, point, 9.0, 1.0).at(0.5), point);
     }
 
     #[test]
@@ -122,7 +125,7 @@ mod tests {
     }
 
     #[test]
-    fn more_bytes_look_larger() {
+    fn sizes_grow_with_bytes_and_rate() {
         assert!(message_radius(1_000_000) > message_radius(1_000));
         assert!(stream_width(10.0, 10.0) > stream_width(1.0, 10.0));
         assert_eq!(stream_width(1.0, 0.0), 1.5);

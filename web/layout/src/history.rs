@@ -116,69 +116,70 @@ pub fn lay_out(bars: &[OperationBar], width: f64, top: f64) -> HistoryLayout {
     for client in clients {
         // End time and index of each lane's last bar. A call that never returned overlaps later
         // ones.
-        let mut ends: Vec<(u64, usize)> = Vec::new();
+        let mut lane_ends: Vec<(u64, usize)> = Vec::new();
         let row_top = top + lanes as f64 * LANE_HEIGHT;
         rows.push(ClientRow {
             client: client.to_owned(),
             y: row_top + LABEL_HEIGHT + BAR_HEIGHT / 2.0,
             top: row_top,
         });
-        for (at, bar) in bars.iter().enumerate().filter(|(_, bar)| bar.client == client) {
+        for (index, bar) in bars.iter().enumerate().filter(|(_, bar)| bar.client == client) {
             let (mut x, mut end) = edges(bar);
             // Compare times, not pixels, or widened short operations would look concurrent.
-            let free = ends.iter().position(|(before, _)| *before <= bar.from);
+            let free_lane = lane_ends.iter().position(|(lane_end, _)| *lane_end <= bar.from);
             let until = bar.to.unwrap_or(u64::MAX);
-            let lane = free.unwrap_or(ends.len());
-            match free {
+            let lane = free_lane.unwrap_or(lane_ends.len());
+            match free_lane {
                 Some(lane) => {
                     // Clip the previous bar and its label.
-                    let before: &mut BarLayout = &mut positions[ends[lane].1];
-                    x = x.max(before.x + MIN_BAR_OFFSET);
+                    let previous: &mut BarLayout = &mut positions[lane_ends[lane].1];
+                    x = x.max(previous.x + MIN_BAR_OFFSET);
                     end = end.max(x + MIN_BAR_OFFSET);
-                    before.width = before.width.min(x - before.x - 1.0);
-                    before.max_chars = ((x - before.x - MIN_BAR_OFFSET) / CHAR_WIDTH) as usize;
-                    ends[lane] = (until, at);
+                    previous.width = previous.width.min(x - previous.x - 1.0);
+                    previous.max_chars = ((x - previous.x - MIN_BAR_OFFSET) / CHAR_WIDTH) as usize;
+                    lane_ends[lane] = (until, index);
                 }
-                None => ends.push((until, at)),
+                None => lane_ends.push((until, index)),
             }
             let y = row_top + lane as f64 * LANE_HEIGHT + LABEL_HEIGHT;
-            let right = ((scale.width - x) / CHAR_WIDTH) as usize;
+            let chars_to_right = ((scale.width - x) / CHAR_WIDTH) as usize;
             // A right-aligned label may extend back to the previous bar.
-            let before = positions
+            let previous_end_x = positions
                 .iter()
                 .zip(bars)
-                .filter(|(position, one)| one.client == *client && position.y == y)
+                .filter(|(position, other)| other.client == *client && position.y == y)
                 .map(|(position, _)| {
                     position.x + position.width + position.max_chars.min(12) as f64 * CHAR_WIDTH
                 })
                 .fold(0.0, f64::max);
-            let left = ((end - before).max(0.0) / BOLD_CHAR_WIDTH) as usize;
+            let chars_to_left = ((end - previous_end_x).max(0.0) / BOLD_CHAR_WIDTH) as usize;
             let needed = bar.label.chars().count() + 2;
-            let ends = right < needed && left > right;
-            let max_chars = if ends { left } else { right };
-            positions[at] =
-                BarLayout { x, width: end - x, y, max_chars, align_end: ends, point: None };
+            let align_end = chars_to_right < needed && chars_to_left > chars_to_right;
+            let max_chars = if align_end { chars_to_left } else { chars_to_right };
+            positions[index] =
+                BarLayout { x, width: end - x, y, max_chars, align_end: align_end, point: None };
         }
-        lanes += ends.len();
+        lanes += lane_ends.len();
     }
-    let mut ordered: Vec<usize> = (0..bars.len()).filter(|at| bars[*at].order.is_some()).collect();
-    ordered.sort_by_key(|at| bars[*at].order);
+    let mut ordered: Vec<usize> =
+        (0..bars.len()).filter(|index| bars[*index].order.is_some()).collect();
+    ordered.sort_by_key(|index| bars[*index].order);
     let mut time = 0;
-    for at in ordered {
+    for index in ordered {
         // Use the earliest linearization point that the order allows; it is never after the return.
-        time = bars[at].from.max(time).min(bars[at].to.unwrap_or(u64::MAX));
-        let position = &mut positions[at];
+        time = bars[index].from.max(time).min(bars[index].to.unwrap_or(u64::MAX));
+        let position = &mut positions[index];
         let edge = (position.width / 2.0).min(POINT_RADIUS);
         position.point =
             Some(scale.x(time).clamp(position.x + edge, position.x + position.width - edge));
     }
     // Shift overlapping points left, and hide those that no longer touch their bar.
-    let mut next = vec![f64::INFINITY; lanes];
+    let mut next_point_x = vec![f64::INFINITY; lanes];
     for position in positions.iter_mut().rev() {
-        let next = &mut next[((position.y - top) / LANE_HEIGHT) as usize];
-        let point = position.point.map(|point| point.min(*next - 2.0 * POINT_RADIUS));
+        let next_point_x = &mut next_point_x[((position.y - top) / LANE_HEIGHT) as usize];
+        let point = position.point.map(|point| point.min(*next_point_x - 2.0 * POINT_RADIUS));
         position.point = point.filter(|point| point + POINT_RADIUS > position.x);
-        *next = position.point.unwrap_or(*next);
+        *next_point_x = position.point.unwrap_or(*next_point_x);
     }
     HistoryLayout { scale, rows, positions, height: top + lanes as f64 * LANE_HEIGHT + 8.0 }
 }
@@ -226,10 +227,17 @@ mod tests {
         let layout = lay_out(&bars, 600.0, 30.0);
         let names: Vec<&str> = layout.rows.iter().map(|row| row.client.as_str()).collect();
         assert_eq!(names, ["c2", "c10"]);
-        let [first, second, open, third] = layout.positions[..] else { panic!("expected four bars") };
-        assert!((second.y - third.y).abs() < 0.1 && (open.y - second.y - LANE_HEIGHT).abs() < 0.1);
-        assert!(first.y > open.y && layout.height > first.y + BAR_HEIGHT);
-        assert!((open.x + open.width - 600.0).abs() < 0.1, "a pending operation should extend to the right edge");
+        let [first, second, pending, third] = layout.positions[..] else {
+            panic!("expected four bars")
+        };
+        assert!(
+            (second.y - third.y).abs() < 0.1 && (pending.y - second.y - LANE_HEIGHT).abs() < 0.1
+        );
+        assert!(first.y > pending.y && layout.height > first.y + BAR_HEIGHT);
+        assert!(
+            (pending.x + pending.width - 600.0).abs() < 0.1,
+            "a pending operation should extend to the right edge"
+        );
         // Labels extend to the next bar or to the edge.
         assert_eq!(second.max_chars, ((third.x - second.x - MIN_BAR_OFFSET) / CHAR_WIDTH) as usize);
         assert_eq!(third.max_chars, ((600.0 - third.x) / CHAR_WIDTH) as usize);
@@ -237,8 +245,9 @@ mod tests {
 
     #[test]
     fn sequential_operations_share_a_lane() {
-        let mut bars: Vec<OperationBar> =
-            (0..60).map(|at| bar("c", at * 20, Some(at * 20 + 9), Some(at as u32))).collect();
+        let mut bars: Vec<OperationBar> = (0..60)
+            .map(|index| bar("c", index * 20, Some(index * 20 + 9), Some(index as u32)))
+            .collect();
         bars.push(bar("c", 90_000, Some(99_000), None));
         let positions = lay_out(&bars, 600.0, 0.0).positions;
         assert!(positions.iter().all(|position| position.y == positions[0].y));
@@ -246,10 +255,10 @@ mod tests {
             assert!(pair[0].width > 0.0 && pair[0].x + pair[0].width < pair[1].x);
         }
         let overlap = [bar("c", 0, Some(30), None), bar("c", 10, Some(20), None)];
-        let [one, other] = lay_out(&overlap, 600.0, 0.0).positions[..] else {
+        let [first, second] = lay_out(&overlap, 600.0, 0.0).positions[..] else {
             panic!("expected two bars")
         };
-        assert!(one.y < other.y, "concurrent operations should be in separate lanes");
+        assert!(first.y < second.y, "concurrent operations should be in separate lanes");
     }
 
     #[test]
@@ -270,28 +279,32 @@ mod tests {
 
     #[test]
     fn points_in_a_lane_do_not_overlap() {
-        let numbered = |count: u32| {
-            let close = (0..count).map(|at| u64::from(at) * 20 + 40_000);
+        let visible_point_count = |count: u32| {
+            let call_times = (0..count).map(|index| u64::from(index) * 20 + 40_000);
             let mut bars = vec![bar("c", 0, Some(9), Some(0))];
-            bars.extend(close.zip(1..).map(|(at, order)| bar("c", at, Some(at + 9), Some(order))));
+            bars.extend(
+                call_times
+                    .zip(1..)
+                    .map(|(time, order)| bar("c", time, Some(time + 9), Some(order))),
+            );
             bars.push(bar("c", 90_000, Some(99_000), None));
             let points: Vec<f64> =
                 lay_out(&bars, 600.0, 28.0).positions.iter().filter_map(|it| it.point).collect();
             assert!(
-                points.windows(2).all(|two| two[1] - two[0] > 2.0 * POINT_RADIUS - 0.01),
+                points.windows(2).all(|pair| pair[1] - pair[0] > 2.0 * POINT_RADIUS - 0.01),
                 "{points:?}"
             );
             points.len()
         };
-        assert_eq!(numbered(2), 3, "two adjacent operations should both show a point");
-        assert!((5..20).contains(&numbered(30)));
+        assert_eq!(visible_point_count(2), 3, "two adjacent operations should both show a point");
+        assert!((5..20).contains(&visible_point_count(30)));
     }
 
     #[test]
     fn handles_empty_and_instantaneous_histories() {
         assert!(lay_out(&[], 300.0, 20.0).positions.is_empty());
-        let one = lay_out(&[bar("a", 7, Some(7), None)], 300.0, 20.0);
-        assert!(one.positions[0].width >= MIN_BAR_WIDTH);
+        let layout = lay_out(&[bar("a", 7, Some(7), None)], 300.0, 20.0);
+        assert!(layout.positions[0].width >= MIN_BAR_WIDTH);
     }
 
     #[test]

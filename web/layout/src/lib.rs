@@ -2,28 +2,28 @@
 //!
 //! The functions are pure and independent of the DOM and the engine, so they are tested natively.
 
-pub mod answer;
-pub mod beside;
+pub mod before_after;
 pub mod chart;
 pub mod chord;
-pub mod group;
-pub mod halves;
+pub mod comparison;
+pub mod comparison_spec;
+pub mod fault_mix;
 pub mod history;
+pub mod load_distribution;
 pub mod matrix;
-pub mod mix;
-pub mod place;
-pub mod places;
+pub mod placement_analysis;
+pub mod placement_comparison;
 pub mod point;
+pub mod replica_group;
 pub mod ring;
+pub mod ring_layout;
 pub mod scaling;
-pub mod seeds;
+pub mod seed_grid;
 pub mod series;
-pub mod sorted;
-pub mod survey;
+pub mod space_time;
+pub mod summary;
 pub mod timeline;
-pub mod trace;
 pub mod unit;
-pub mod yardstick;
 
 /// The largest power of ten that does not exceed a positive `value`.
 fn decade(value: f64) -> f64 {

@@ -119,11 +119,11 @@ pub fn push_fixed(text: &mut String, value: f64, decimals: u32) {
     if scaled < 0 {
         text.push('-');
     }
-    for at in (0..count).rev() {
-        if at + 1 == decimals {
+    for index in (0..count).rev() {
+        if index + 1 == decimals {
             text.push('.');
         }
-        text.push(char::from(digits[at]));
+        text.push(char::from(digits[index]));
     }
 }
 
@@ -140,7 +140,7 @@ mod tests {
     }
 
     #[test]
-    fn twelve_o_clock_is_zero_and_it_runs_clockwise() {
+    fn angles_run_clockwise_from_the_top() {
         let center = Point::new(100.0, 100.0);
         let top = center.polar(0.0, 50.0);
         let right = center.polar(TAU / 4.0, 50.0);
@@ -159,9 +159,9 @@ mod tests {
 
     #[test]
     fn a_last_row_that_is_not_full_is_centered() {
-        let three = split_grid(800.0, 800.0, 3);
-        assert_eq!(three.len(), 3);
-        assert!(three[2].x > 0.0);
+        let cells = split_grid(800.0, 800.0, 3);
+        assert_eq!(cells.len(), 3);
+        assert!(cells[2].x > 0.0);
     }
 
     #[test]

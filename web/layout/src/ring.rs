@@ -89,37 +89,44 @@ pub fn band_path(
     slices: &[RingSlice],
     owner: usize,
     center: Point,
-    inner: f64,
-    outer: f64,
+    inner_radius: f64,
+    outer_radius: f64,
 ) -> String {
     let mut path = String::new();
     for slice in slices.iter().filter(|slice| slice.owner == owner) {
-        push_sector(&mut path, center, inner, outer, slice.start, slice.end);
+        push_sector(&mut path, center, inner_radius, outer_radius, slice.start, slice.end);
     }
     path
 }
 
 /// Appends one sector of a band to a path. A sector thinner than a twentieth of a pixel is left out.
-pub fn push_sector(path: &mut String, center: Point, inner: f64, outer: f64, start: f64, end: f64) {
+pub fn push_sector(
+    path: &mut String,
+    center: Point,
+    inner_radius: f64,
+    outer_radius: f64,
+    start: f64,
+    end: f64,
+) {
     // A full circle needs a gap that survives rounding to two decimals, or SVG omits the arc.
-    let end = end.min(start + TAU - 0.04 / outer.max(1.0));
-    if (end - start) * outer < 0.05 {
+    let end = end.min(start + TAU - 0.04 / outer_radius.max(1.0));
+    if (end - start) * outer_radius < 0.05 {
         return;
     }
-    let large = if end - start > TAU / 2.0 { " 0 1 " } else { " 0 0 " };
-    for (begin, radius, from, sweep, to) in
-        [("M", outer, start, "1 ", end), ("L", inner, end, "0 ", start)]
+    let large_arc_flags = if end - start > TAU / 2.0 { " 0 1 " } else { " 0 0 " };
+    for (command, radius, from, sweep, to) in
+        [("M", outer_radius, start, "1 ", end), ("L", inner_radius, end, "0 ", start)]
     {
         let (from, to) = (center.polar(from, radius), center.polar(to, radius));
-        for (before, value, decimals) in
-            [(begin, from.x, 2), (" ", from.y, 2), ("A", radius, 1), (" ", radius, 1)]
+        for (prefix, value, decimals) in
+            [(command, from.x, 2), (" ", from.y, 2), ("A", radius, 1), (" ", radius, 1)]
         {
-            path.push_str(before);
+            path.push_str(prefix);
             push_fixed(path, value, decimals);
         }
-        path.push_str(large);
-        for (before, value) in [(sweep, to.x), (" ", to.y)] {
-            path.push_str(before);
+        path.push_str(large_arc_flags);
+        for (prefix, value) in [(sweep, to.x), (" ", to.y)] {
+            path.push_str(prefix);
             push_fixed(path, value, 2);
         }
     }
@@ -127,17 +134,28 @@ pub fn push_sector(path: &mut String, center: Point, inner: f64, outer: f64, sta
 }
 
 #[must_use]
-pub fn ticks_path(positions: &[u64], center: Point, inner: f64, outer: f64) -> String {
+pub fn ticks_path(
+    positions: &[u64],
+    center: Point,
+    inner_radius: f64,
+    outer_radius: f64,
+) -> String {
     let mut path = String::with_capacity(positions.len() * 28);
     for &position in positions {
-        push_spoke(&mut path, center, ring_angle(position), inner, outer);
+        push_spoke(&mut path, center, ring_angle(position), inner_radius, outer_radius);
     }
     path
 }
 
 /// Appends a radial line.
-pub fn push_spoke(path: &mut String, center: Point, angle: f64, inner: f64, outer: f64) {
-    let (a, b) = (center.polar(angle, inner), center.polar(angle, outer));
+pub fn push_spoke(
+    path: &mut String,
+    center: Point,
+    angle: f64,
+    inner_radius: f64,
+    outer_radius: f64,
+) {
+    let (a, b) = (center.polar(angle, inner_radius), center.polar(angle, outer_radius));
     let _ = write!(
         path,
         "M{} {}L{} {}",
@@ -153,15 +171,20 @@ pub const HUES: usize = 12;
 
 /// One path per hue, for large clusters. Empty if slices average less than a pixel.
 #[must_use]
-pub fn bands_by_hue(slices: &[RingSlice], center: Point, inner: f64, outer: f64) -> [String; HUES] {
+pub fn bands_by_hue(
+    slices: &[RingSlice],
+    center: Point,
+    inner_radius: f64,
+    outer_radius: f64,
+) -> [String; HUES] {
     let mut paths: [String; HUES] = Default::default();
-    if slices.len() as f64 <= outer * TAU {
+    if slices.len() as f64 <= outer_radius * TAU {
         for slice in slices {
             push_sector(
                 &mut paths[slice.owner % HUES],
                 center,
-                inner,
-                outer,
+                inner_radius,
+                outer_radius,
                 slice.start,
                 slice.end,
             );
@@ -229,9 +252,9 @@ pub fn spread_angles(preferred: &[f64], gap: f64) -> Vec<f64> {
             let wrap = if right == 0 { TAU } else { 0.0 };
             let space = angles[right] + wrap - angles[left];
             if space < gap - 1e-9 {
-                let push = (gap - space) / 2.0;
-                angles[left] -= push;
-                angles[right] += push;
+                let shift = (gap - space) / 2.0;
+                angles[left] -= shift;
+                angles[right] += shift;
                 moved = true;
             }
         }
@@ -279,14 +302,14 @@ mod tests {
     }
 
     #[test]
-    fn one_point_owns_everything_and_none_owns_nothing() {
+    fn ownership_with_one_token_no_tokens_and_equal_weights() {
         assert!((owned_fraction(&token_slices(&[(42, 0)]), 0) - 1.0).abs() < 1e-9);
         assert!(token_slices(&[]).is_empty());
         assert!((owned_fraction(&weighted_slices(&[7; 5]), 3) - 0.2).abs() < 1e-9);
     }
 
     #[test]
-    fn neighbors_of_one_owner_are_one_slice() {
+    fn merges_adjacent_slices_of_the_same_owner() {
         assert_eq!(token_slices(&[(1 << 60, 0), (1 << 61, 0), (1 << 62, 1)]).len(), 2);
     }
 
@@ -303,7 +326,7 @@ mod tests {
     }
 
     #[test]
-    fn spread_of_too_many_is_even() {
+    fn spread_keeps_all_angles_when_the_gap_cannot_fit() {
         let result = spread_angles(&[0.0; 12], 1.0);
         assert_eq!(result.len(), 12);
     }

@@ -17,24 +17,23 @@ pub struct UslModel {
 
 /// Gauss-Jordan elimination with partial pivoting; `None` if the system is singular.
 fn solve(mut rows: [[f64; 4]; 3]) -> Option<[f64; 3]> {
-    for at in 0..3 {
-        let pivot =
-            (at..3).max_by(|one, other| rows[*one][at].abs().total_cmp(&rows[*other][at].abs()))?;
-        rows.swap(at, pivot);
-        if rows[at][at].abs() < 1e-12 {
+    for i in 0..3 {
+        let pivot = (i..3).max_by(|a, b| rows[*a][i].abs().total_cmp(&rows[*b][i].abs()))?;
+        rows.swap(i, pivot);
+        if rows[i][i].abs() < 1e-12 {
             return None;
         }
-        for other in 0..3 {
-            if other != at {
-                let (factor, pivot_row) = (rows[other][at] / rows[at][at], rows[at]);
-                rows[other]
+        for j in 0..3 {
+            if j != i {
+                let (factor, pivot_row) = (rows[j][i] / rows[i][i], rows[i]);
+                rows[j]
                     .iter_mut()
                     .zip(pivot_row)
                     .for_each(|(cell, pivot_cell)| *cell -= factor * pivot_cell);
             }
         }
     }
-    Some([0, 1, 2].map(|at| rows[at][3] / rows[at][at]))
+    Some([0, 1, 2].map(|i| rows[i][3] / rows[i][i]))
 }
 
 /// Throughputs within this ratio count as equal.
@@ -46,13 +45,13 @@ const ROUGH_FIT_ERROR: f64 = 0.1;
 const CLOSE_FIT_ERROR: f64 = 0.01;
 
 fn is_flat(points: &[(f64, f64)]) -> bool {
-    points.iter().all(|one| points.iter().all(|other| one.1 <= other.1 * FLAT_RATIO))
+    points.iter().all(|a| points.iter().all(|b| a.1 <= b.1 * FLAT_RATIO))
 }
 
 /// Whether throughput at the largest N is clearly below the maximum.
 fn declines(points: &[(f64, f64)]) -> bool {
-    let last = points.iter().max_by(|one, other| one.0.total_cmp(&other.0));
-    last.is_some_and(|last| points.iter().any(|other| other.1 > last.1 * FLAT_RATIO))
+    let last = points.iter().max_by(|a, b| a.0.total_cmp(&b.0));
+    last.is_some_and(|last| points.iter().any(|point| point.1 > last.1 * FLAT_RATIO))
 }
 
 /// The smallest N from which throughput is flat over at least two samples.
@@ -70,14 +69,14 @@ fn fit_terms(samples: &[(f64, f64)], enabled: [bool; 3]) -> Option<UslModel> {
     let mut rows = [[0.0; 4]; 3];
     for (n, x) in samples {
         let terms = [1.0, n - 1.0, n * (n - 1.0)].map(|term| term * x / n);
-        for at in (0..3).filter(|at| enabled[*at]) {
+        for i in (0..3).filter(|i| enabled[*i]) {
             for j in (0..3).filter(|j| enabled[*j]) {
-                rows[at][j] += terms[at] * terms[j];
+                rows[i][j] += terms[i] * terms[j];
             }
-            rows[at][3] += terms[at];
+            rows[i][3] += terms[i];
         }
     }
-    (0..3).filter(|at| !enabled[*at]).for_each(|at| rows[at][at] = 1.0);
+    (0..3).filter(|i| !enabled[*i]).for_each(|i| rows[i][i] = 1.0);
     let [base, contention, coherency] = solve(rows)?;
     let model = UslModel { lambda: 1.0 / base, sigma: contention / base, kappa: coherency / base };
     (base > 0.0 && contention >= 0.0 && coherency >= 0.0).then_some(model)
@@ -109,15 +108,11 @@ pub fn fit(points: &[(f64, f64)]) -> Option<UslModel> {
 /// Summarizes how throughput scales; `None` for fewer than three samples.
 #[must_use]
 pub fn describe(points: &[(f64, f64)], parameter: &str) -> Option<String> {
-    let best = points.iter().max_by(|one, other| one.1.total_cmp(&other.1));
+    let best = points.iter().max_by(|a, b| a.1.total_cmp(&b.1));
     let best = best.filter(|best| points.len() >= 3 && best.1 > 0.0)?;
     if is_flat(points) {
         let rate = unit::format_value(best.1, "/s");
-        let limit = if parameter == "clients" {
-            "a saturated node"
-        } else {
-            "the offered load"
-        };
+        let limit = if parameter == "clients" { "a saturated node" } else { "the offered load" };
         return Some(format!(
             "Throughput stays at {rate} with any number of {parameter}: it is limited by \
              something else, such as {limit}."
@@ -135,12 +130,14 @@ pub fn describe(points: &[(f64, f64)], parameter: &str) -> Option<String> {
     // The coefficients are not meaningful as fractions if X(2) ≤ X(1).
     let Some(model) = fit(points).filter(|model| model.throughput(2.0) > model.throughput(1.0))
     else {
-        let at = unit::count(best.0);
+        let best_n = unit::count(best.0);
         return Some(match points.iter().all(|point| best.0 <= point.0) {
-            true => format!("Adding {parameter} reduces throughput: it is highest with {at}."),
+            true => format!("Adding {parameter} reduces throughput: it is highest with {best_n}."),
             false => {
-                format!("Throughput is highest with {at} {parameter} and does not fit the \
-                 Universal Scalability Law.")
+                format!(
+                    "Throughput is highest with {best_n} {parameter} and does not fit the \
+                 Universal Scalability Law."
+                )
             }
         });
     };
@@ -197,48 +194,49 @@ mod tests {
         let model = UslModel { lambda: 120.0, sigma: 0.05, kappa: 0.002 };
         let points: Vec<_> =
             [1.0, 2.0, 4.0, 8.0, 16.0, 32.0].map(|n| (n, model.throughput(n))).to_vec();
-        let found = fit(&points).expect("exact USL samples should have a fit");
-        assert!((found.lambda - 120.0).abs() < 1e-6);
-        assert!((found.sigma - 0.05).abs() < 1e-8 && (found.kappa - 0.002).abs() < 1e-8);
-        assert!((found.peak().unwrap_or(0.0) - 21.79).abs() < 0.01);
+        let fitted = fit(&points).expect("exact USL samples should have a fit");
+        assert!((fitted.lambda - 120.0).abs() < 1e-6);
+        assert!((fitted.sigma - 0.05).abs() < 1e-8 && (fitted.kappa - 0.002).abs() < 1e-8);
+        assert!((fitted.peak().unwrap_or(0.0) - 21.79).abs() < 0.01);
     }
 
     #[test]
     fn describes_declining_and_flat_throughput() {
-        let declines = [(1.0, 822.0), (2.0, 305.0), (3.0, 235.0), (5.0, 130.0), (8.0, 53.0)];
+        let declining = [(1.0, 822.0), (2.0, 305.0), (3.0, 235.0), (5.0, 130.0), (8.0, 53.0)];
         let text = |points: &[(f64, f64)]| describe(points, "nodes").unwrap_or_default();
-        assert_eq!(text(&declines), "Adding nodes reduces throughput: it is highest with 1.");
-        assert!(fit(&declines).is_none_or(|model| model.throughput(8.0) < 80.0));
-        let stays = [(1.0, 290.0), (2.0, 291.0), (4.0, 289.0), (8.0, 290.0)];
-        assert!(text(&stays).starts_with("Throughput stays at") && fit(&stays).is_none());
-        let jumps = [(1.0, 100.0), (2.0, 900.0), (3.0, 50.0), (4.0, 800.0)];
-        assert!(text(&jumps).ends_with("does not fit the Universal Scalability Law.") && fit(&jumps).is_none());
+        assert_eq!(text(&declining), "Adding nodes reduces throughput: it is highest with 1.");
+        assert!(fit(&declining).is_none_or(|model| model.throughput(8.0) < 80.0));
+        let flat = [(1.0, 290.0), (2.0, 291.0), (4.0, 289.0), (8.0, 290.0)];
+        assert!(text(&flat).starts_with("Throughput stays at") && fit(&flat).is_none());
+        let erratic = [(1.0, 100.0), (2.0, 900.0), (3.0, 50.0), (4.0, 800.0)];
         assert!(
-            text(&[(1.0, 10.0), (2.0, 19.0), (4.0, 33.0)]).starts_with("Universal Scalability Law fit")
+            text(&erratic).ends_with("does not fit the Universal Scalability Law.")
+                && fit(&erratic).is_none()
+        );
+        assert!(
+            text(&[(1.0, 10.0), (2.0, 19.0), (4.0, 33.0)])
+                .starts_with("Universal Scalability Law fit")
         );
     }
 
     #[test]
     fn no_peak_in_range_without_observed_decline() {
-        let levels = [(1.0, 990.0), (2.0, 1480.0), (4.0, 1480.0), (8.0, 1480.0), (16.0, 1480.0)];
-        let text = describe(&levels, "nodes").unwrap_or_default();
-        assert!(
-            text.contains("no gain beyond 2 nodes.") && text.contains("a rough fit"),
-            "{text}"
-        );
-        let rises = [(1.0, 990.0), (2.0, 1900.0), (4.0, 3300.0), (8.0, 4498.0), (16.0, 4945.0)];
-        for points in [levels, rises] {
+        let plateau = [(1.0, 990.0), (2.0, 1480.0), (4.0, 1480.0), (8.0, 1480.0), (16.0, 1480.0)];
+        let text = describe(&plateau, "nodes").unwrap_or_default();
+        assert!(text.contains("no gain beyond 2 nodes.") && text.contains("a rough fit"), "{text}");
+        let rising = [(1.0, 990.0), (2.0, 1900.0), (4.0, 3300.0), (8.0, 4498.0), (16.0, 4945.0)];
+        for points in [plateau, rising] {
             assert!(fit(&points).is_some_and(|model| model.peak().is_none_or(|peak| peak > 16.0)));
         }
-        let peaks = [(1.0, 100.0), (2.0, 180.0), (4.0, 270.0), (8.0, 290.0), (16.0, 215.0)];
-        assert!(describe(&peaks, "nodes").is_some_and(|it| it.contains("throughput peaks at")));
+        let peaked = [(1.0, 100.0), (2.0, 180.0), (4.0, 270.0), (8.0, 290.0), (16.0, 215.0)];
+        assert!(describe(&peaked, "nodes").is_some_and(|it| it.contains("throughput peaks at")));
     }
 
     #[test]
     fn linear_scaling_has_no_peak() {
-        let found = fit(&[(1.0, 10.0), (2.0, 20.0), (4.0, 40.0)]);
-        assert_eq!(found.and_then(UslModel::peak), None);
-        assert!(found.is_some_and(|model| model.sigma < 1e-9));
+        let fitted = fit(&[(1.0, 10.0), (2.0, 20.0), (4.0, 40.0)]);
+        assert_eq!(fitted.and_then(UslModel::peak), None);
+        assert!(fitted.is_some_and(|model| model.sigma < 1e-9));
         assert_eq!(fit(&[(1.0, 10.0), (2.0, 20.0)]), None);
         assert_eq!(fit(&[]), None);
     }

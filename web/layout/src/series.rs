@@ -49,7 +49,7 @@ pub fn round_up(value: f64) -> f64 {
 #[must_use]
 pub fn step_path(points: &[(u64, f64)], scale: TimeScale, y_scale: ValueScale) -> String {
     let mut path = String::new();
-    let mut pen = 'M';
+    let mut command = 'M';
     let mut index = 0;
     while index < points.len() {
         let x = scale.x(points[index].0);
@@ -64,9 +64,9 @@ pub fn step_path(points: &[(u64, f64)], scale: TimeScale, y_scale: ValueScale) -
         if x < -1.0 || x > scale.width + 1.0 || !last.is_finite() {
             continue;
         }
-        if pen == 'M' {
+        if command == 'M' {
             let _ = write!(path, "M{} {}", format_px(x), format_px(y_scale.y(last)));
-            pen = 'L';
+            command = 'L';
         } else {
             let _ = write!(path, "H{}", format_px(x));
         }
@@ -105,7 +105,7 @@ mod tests {
     const POINTS: [(u64, f64); 3] = [(0, 0.0), (500, 10.0), (1000, 5.0)];
 
     #[test]
-    fn a_line_steps_and_never_slopes() {
+    fn step_path_does_not_interpolate() {
         let scale = TimeScale::new(0, 1000, 100.0);
         let y_scale = ValueScale::fit(POINTS.iter().map(|point| point.1), 50.0);
         assert_eq!(y_scale.high, 10.0);
@@ -115,7 +115,7 @@ mod tests {
     }
 
     #[test]
-    fn a_crowded_column_keeps_its_extremes() {
+    fn downsampling_keeps_min_and_max() {
         let points: Vec<(u64, f64)> =
             (0..1000).map(|index| (index, f64::from(index as u32 % 7))).collect();
         let path = step_path(
@@ -128,7 +128,7 @@ mod tests {
     }
 
     #[test]
-    fn values_hold_until_the_next() {
+    fn value_at_returns_the_latest_sample() {
         assert_eq!(value_at(&POINTS, 499), Some(0.0));
         assert_eq!(value_at(&POINTS, 500), Some(10.0));
         assert_eq!(value_at(&[], 5), None);

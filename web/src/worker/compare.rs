@@ -1,6 +1,9 @@
 //! Measures every placement strategy on the same keys.
 
-#![expect(clippy::disallowed_methods, reason = "the benchmark needs direct access to the worker's own simulation state")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "the benchmark needs direct access to the worker's own simulation state"
+)]
 
 use std::hint::black_box;
 
@@ -30,9 +33,10 @@ pub(super) fn run(job: CompareJob) {
     let clusters = session.clusters_of::<Process>();
     respond::<CompareJob>(CompareResponse::Total(clusters.len() as u32));
     for cluster in clusters {
-        let Some(row) = views::comparison_row(session.site(cluster)) else { continue };
-        let elapsed_ms =
-            best_time_ms(|| views::benchmark_lookups(session.site(cluster), TIMED_LOOKUPS));
+        let Some(row) = views::comparison_row(session.cluster_nodes(cluster)) else { continue };
+        let elapsed_ms = best_time_ms(|| {
+            views::benchmark_lookups(session.cluster_nodes(cluster), TIMED_LOOKUPS)
+        });
         let lookup_ns = elapsed_ms * 1e6 / TIMED_LOOKUPS as f64;
         let columns = row.cells.iter().map(|cell| (cell.format(), cell.millionths as f64));
         let lookup = (format!("{} ns", unit::significant(lookup_ns)), lookup_ns);

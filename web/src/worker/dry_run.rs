@@ -1,6 +1,9 @@
 //! Runs slow SQL statements without a time limit.
 
-#![expect(clippy::disallowed_methods, reason = "a dry run needs direct access to the worker's own simulation state")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "a dry run needs direct access to the worker's own simulation state"
+)]
 
 use std::cell::Cell;
 
@@ -64,8 +67,8 @@ fn run_scenario(scenario: &str, at: Time) -> Outcome {
         summary = summary.or_else(|| views.find_map(|view| dry_run::first_result_since(view, at)));
     }
     let verdicts = session.verdicts();
-    let held = verdicts.iter().filter(|verdict| verdict.holds == Some(true)).count();
-    Outcome::Scenario { summary, held, total: verdicts.len() }
+    let passed = verdicts.iter().filter(|verdict| verdict.holds == Some(true)).count();
+    Outcome::Scenario { summary, passed, total: verdicts.len() }
 }
 
 fn start_progress() {

@@ -12,7 +12,7 @@ const INITIAL_BUDGET: u64 = 200_000;
 const MAX_EXCERPT_CHARS: usize = 160;
 
 thread_local! {
-    static CHECKED: RefCell<Option<HistoryFileCheck>> = const { RefCell::new(None) };
+    static COMPLETED_CHECK: RefCell<Option<HistoryFileCheck>> = const { RefCell::new(None) };
 }
 
 pub(super) async fn run(job: HistoryJob) {
@@ -37,13 +37,13 @@ pub(super) async fn run(job: HistoryJob) {
         respond::<HistoryJob>(HistoryResponse::Progress { done, total });
         yield_now().await;
     }
-    let story = to_layout(check.to_view(None, true));
-    respond::<HistoryJob>(HistoryResponse::Checked { story, elapsed_ms: now_ms() - started });
-    CHECKED.set(Some(check));
+    let report = to_layout(check.to_view(None, true));
+    respond::<HistoryJob>(HistoryResponse::Checked { report, elapsed_ms: now_ms() - started });
+    COMPLETED_CHECK.set(Some(check));
 }
 
 pub(super) fn select(selection: &Selection) {
-    CHECKED.with_borrow(|check| {
+    COMPLETED_CHECK.with_borrow(|check| {
         let Some(check) = check else { return };
         let view = check.to_view(selection.key.as_deref(), selection.counterexample_only);
         respond::<HistoryJob>(HistoryResponse::Selected(to_layout(view)));

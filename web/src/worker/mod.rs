@@ -49,9 +49,9 @@ pub(crate) async fn run_job(request: Request) {
     match request {
         Request::Sweep(job) => sweep::run(job).await,
         Request::Shrink(job) => shrink::run(job).await,
-        Request::Family(job) => parameter_sweep::run(job).await,
+        Request::ParameterSweep(job) => parameter_sweep::run(job).await,
         Request::Compare(job) => compare::run(job),
-        Request::Rehearsal(job) => dry_run::run(&job),
+        Request::DryRun(job) => dry_run::run(&job),
         Request::History(job) => history::run(job).await,
         Request::HistorySelection(selection) => history::select(&selection),
     }

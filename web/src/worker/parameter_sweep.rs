@@ -20,9 +20,9 @@ pub(super) async fn run(job: ParameterSweepJob) {
     respond::<ParameterSweepJob>(ParameterSweepResponse::Total(sweep.len() as u32));
     while !sweep.is_done() {
         let Some(variant) = sweep.step(EVENTS_PER_STEP) else { continue };
-        respond::<ParameterSweepJob>(ParameterSweepResponse::Member(VariantResult {
+        respond::<ParameterSweepJob>(ParameterSweepResponse::Variant(VariantResult {
             value: variant.value,
-            amount: variant.amount.filter(|amount| amount.is_finite()),
+            numeric_value: variant.amount.filter(|amount| amount.is_finite()),
             scenario: variant.text,
             metrics: variant.metrics.into_iter().map(metric).collect(),
         }));

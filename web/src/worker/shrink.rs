@@ -7,20 +7,20 @@ use shardlab_worker::shrink::{ShrinkJob, ShrinkResponse};
 use super::{REPORT_INTERVAL_MS, now_ms, respond, yield_now};
 
 pub(super) async fn run(job: ShrinkJob) {
-    let mut shrink =
+    let mut shrinker =
         Shrinker::new(LABS, &job.scenario, &job.expectation).with_files(job.files.into_files());
     let mut next_report = 0.0;
-    while !shrink.step() {
+    while !shrinker.step() {
         if now_ms() >= next_report {
-            report(&shrink, None);
+            report(&shrinker, None);
             yield_now().await;
             next_report = now_ms() + REPORT_INTERVAL_MS;
         }
     }
-    report(&shrink, Some(shrink.text()));
+    report(&shrinker, Some(shrinker.text()));
 }
 
-fn report(shrink: &Shrinker, minimized: Option<String>) {
-    let (attempts, statements) = (shrink.attempts(), shrink.remaining_statements() as u32);
+fn report(shrinker: &Shrinker, minimized: Option<String>) {
+    let (attempts, statements) = (shrinker.attempts(), shrinker.remaining_statements() as u32);
     respond::<ShrinkJob>(ShrinkResponse { attempts, statements, minimized });
 }

@@ -26,9 +26,25 @@ pub(super) async fn run(job: SweepJob) {
 }
 
 fn summarize(seed: u64, session: &Session) -> SeedReport {
-    let report::SeedReport { holds, failed, broken, undecided, untested, truncated, .. } =
-        report::SeedReport::of(seed, session);
+    let report::SeedReport {
+        holds,
+        failure_details,
+        failed_expectations,
+        undecided,
+        untested,
+        truncated,
+        ..
+    } = report::SeedReport::of(seed, session);
     let error = session.diagnostics().into_iter().find(|diagnostic| !diagnostic.is_warning);
     let error = error.map(|diagnostic| diagnostic.message);
-    SeedReport { seed, holds, failed, broken, undecided, untested, truncated, error }
+    SeedReport {
+        seed,
+        holds,
+        failure_details,
+        failed_expectations,
+        undecided,
+        untested,
+        truncated,
+        error,
+    }
 }

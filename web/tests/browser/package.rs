@@ -6,7 +6,7 @@ use shardlab_web::labs::load_labs;
 use wasm_bindgen::{JsCast, JsValue};
 use wasm_bindgen_test::wasm_bindgen_test;
 
-const TEXT: &str = "\
+const SCENARIO: &str = "\
 title    A small ring
 seed     7
 end      2s
@@ -32,7 +32,7 @@ pub(crate) fn trace_hash(scenario: &str) -> String {
 #[wasm_bindgen_test]
 async fn run_returns_a_report() {
     load_labs().await;
-    let report = api::run(&TEXT.into()).expect("`run` should succeed");
+    let report = api::run(&SCENARIO.into()).expect("`run` should succeed");
     assert_eq!(string_field(&report, "title"), "A small ring");
     assert_eq!(field(&report, "ok").as_bool(), Some(true));
     assert!(field(&report, "events").as_f64().is_some_and(|count| count > 10.0));
@@ -45,26 +45,28 @@ async fn run_returns_a_report() {
 #[wasm_bindgen_test]
 async fn trace_hash_depends_on_the_seed() {
     load_labs().await;
-    assert_eq!(trace_hash(TEXT), trace_hash(TEXT));
-    assert_eq!(trace_hash(TEXT).len(), 16);
-    assert_ne!(trace_hash(TEXT), trace_hash(&TEXT.replace("seed     7", "seed     8")));
+    assert_eq!(trace_hash(SCENARIO), trace_hash(SCENARIO));
+    assert_eq!(trace_hash(SCENARIO).len(), 16);
+    assert_ne!(trace_hash(SCENARIO), trace_hash(&SCENARIO.replace("seed     7", "seed     8")));
 }
 
 #[wasm_bindgen_test]
 async fn parse_reports_the_line_and_a_suggestion() {
     load_labs().await;
-    let parsed = api::parse(&"title x\nring 3 nodes\nat 1s crush n1\n".into()).expect("`parse` should succeed");
-    let problems = Array::from(&field(&parsed, "diagnostics"));
-    assert_eq!(problems.length(), 1);
-    let problem = problems.get(0);
-    assert_eq!(field(&problem, "line").as_f64(), Some(3.0));
-    assert_eq!(string_field(&problem, "suggestion"), "crash");
+    let parsed = api::parse(&"title x\nring 3 nodes\nat 1s crush n1\n".into())
+        .expect("`parse` should succeed");
+    let diagnostics = Array::from(&field(&parsed, "diagnostics"));
+    assert_eq!(diagnostics.length(), 1);
+    let diagnostic = diagnostics.get(0);
+    assert_eq!(field(&diagnostic, "line").as_f64(), Some(3.0));
+    assert_eq!(string_field(&diagnostic, "suggestion"), "crash");
 }
 
 #[wasm_bindgen_test]
 async fn sweep_reports_every_seed() {
     load_labs().await;
-    let seeds = Array::from(&api::sweep(&TEXT.into(), 1.0, 6.0).expect("`sweep` should succeed"));
+    let seeds =
+        Array::from(&api::sweep(&SCENARIO.into(), 1.0, 6.0).expect("`sweep` should succeed"));
     assert_eq!(seeds.length(), 5);
     let numbers: Vec<f64> = seeds.iter().filter_map(|seed| field(&seed, "seed").as_f64()).collect();
     assert_eq!(numbers, [1.0, 2.0, 3.0, 4.0, 5.0]);
@@ -73,15 +75,17 @@ async fn sweep_reports_every_seed() {
 #[wasm_bindgen_test]
 async fn invalid_arguments_throw() {
     load_labs().await;
-    for wrong in [JsValue::UNDEFINED, JsValue::from_f64(5.0), JsValue::from(Array::new())] {
-        for result in [api::run(&wrong), api::parse(&wrong), api::sweep(&wrong, 0.0, 1.0)] {
+    for non_string in [JsValue::UNDEFINED, JsValue::from_f64(5.0), JsValue::from(Array::new())] {
+        for result in
+            [api::run(&non_string), api::parse(&non_string), api::sweep(&non_string, 0.0, 1.0)]
+        {
             assert!(result.is_err_and(|error| error.is_instance_of::<js_sys::TypeError>()));
         }
     }
     for (from, to) in [(5.0, 1.0), (-1.0, 2.0), (0.0, f64::NAN), (0.5, 2.0), (0.0, 1e9)] {
-        let refused = api::sweep(&TEXT.into(), from, to);
+        let result = api::sweep(&SCENARIO.into(), from, to);
         assert!(
-            refused.is_err_and(|error| error.is_instance_of::<js_sys::RangeError>()),
+            result.is_err_and(|error| error.is_instance_of::<js_sys::RangeError>()),
             "{from}..{to}"
         );
     }

@@ -84,32 +84,33 @@ pub(crate) async fn wait_until(description: &str, condition: impl Fn() -> bool) 
     poll(condition, || description.to_owned()).await;
 }
 
-pub(crate) fn all(selector: &str) -> Vec<Element> {
+pub(crate) fn query_all(selector: &str) -> Vec<Element> {
     let nodes = document().query_selector_all(selector).unwrap();
     (0..nodes.length()).map(|index| nodes.get(index).unwrap().unchecked_into()).collect()
 }
 
 /// Waits for an element that matches `selector`.
 pub(crate) async fn find(selector: &str) -> Element {
-    wait_until(selector, || !all(selector).is_empty()).await;
-    all(selector).remove(0)
+    wait_until(selector, || !query_all(selector).is_empty()).await;
+    query_all(selector).remove(0)
 }
 
 pub(crate) async fn expect_count(selector: &str, expected: usize) {
-    let count = || all(selector).len();
+    let count = || query_all(selector).len();
     poll(|| count() == expected, || format!("{expected} of {selector}, found {}", count())).await;
 }
 
 /// Waits until the text of the elements that match `selector` contains `expected`.
 pub(crate) async fn expect_text(selector: &str, expected: &str) {
-    let text = || all(selector).iter().filter_map(|node| node.text_content()).collect::<String>();
+    let text =
+        || query_all(selector).iter().filter_map(|node| node.text_content()).collect::<String>();
     let describe = || format!("{expected:?} in {selector}, found {:?}", text());
     poll(|| text().contains(expected), describe).await;
 }
 
 /// The scenario in the editor; empty until the editor has rendered.
 pub(crate) fn scenario() -> String {
-    let editor = all(".editor-field").pop();
+    let editor = query_all(".editor-field").pop();
     editor.map(|editor| editor.unchecked_into::<HtmlTextAreaElement>().value()).unwrap_or_default()
 }
 
@@ -119,7 +120,7 @@ pub(crate) async fn expect_scenario(expected: &str) {
 
 /// The simulated time in microseconds.
 pub(crate) fn clock() -> Option<u64> {
-    all("[data-role=clock]").pop()?.get_attribute("data-at")?.parse().ok()
+    query_all("[data-role=clock]").pop()?.get_attribute("data-at")?.parse().ok()
 }
 
 pub(crate) async fn expect_clock(micros: u64) {

@@ -44,9 +44,9 @@ pub fn download_text(name: &str, mime_type: &str, content: &str) {
 }
 
 fn blob_url(parts: &js_sys::Array, mime_type: &str) -> Option<String> {
-    let bag = BlobPropertyBag::new();
-    bag.set_type(mime_type);
-    let blob = Blob::new_with_str_sequence_and_options(parts, &bag).ok()?;
+    let options = BlobPropertyBag::new();
+    options.set_type(mime_type);
+    let blob = Blob::new_with_str_sequence_and_options(parts, &options).ok()?;
     Url::create_object_url_with_blob(&blob).ok()
 }
 
@@ -102,17 +102,18 @@ pub fn capture_stage(overlay_svg: impl Fn(&Element) -> String) -> Option<SvgImag
     })?;
     let legend = document().query_selector(".lab .legend").ok()?.filter(|_| chart.is_none());
     let extra_height = legend.as_ref().map_or(0.0, |it| f64::from(it.scroll_height()));
-    let mut picture = SvgImage::capture(
+    let mut image = SvgImage::capture(
         &source,
         Captions { title: &title, footer: &footer, link: &link },
         (extra_height, ""),
     )?;
     // Overlays and the legend are HTML outside the SVG element.
-    let mut marks = source.closest(".stage").ok()?.map_or_else(String::new, |it| overlay_svg(&it));
+    let mut overlays =
+        source.closest(".stage").ok()?.map_or_else(String::new, |it| overlay_svg(&it));
     let top = source.get_bounding_client_rect().height();
-    marks.extend(legend.map(|it| overlay::legend(&it, top)));
-    picture.text.insert_str(picture.text.rfind("</svg>")?, &marks);
-    Some(picture)
+    overlays.extend(legend.map(|it| overlay::legend(&it, top)));
+    image.text.insert_str(image.text.rfind("</svg>")?, &overlays);
+    Some(image)
 }
 
 impl SvgImage {
@@ -150,12 +151,12 @@ impl SvgImage {
         while !rest.is_empty() {
             let fitting_prefix =
                 rest.char_indices().nth((width / CHAR_WIDTH) as usize).map(|(at, _)| &rest[..at]);
-            let cut = fitting_prefix.map_or(rest.len(), |fitting_prefix| {
+            let line_end = fitting_prefix.map_or(rest.len(), |fitting_prefix| {
                 fitting_prefix.rfind(' ').map_or(rest.len(), |at| at + 1)
             });
             height += 18.0;
-            copy.append_child(&line(&rest[..cut], height - 4.0, 400)?).ok()?;
-            rest = &rest[cut..];
+            copy.append_child(&line(&rest[..line_end], height - 4.0, 400)?).ok()?;
+            rest = &rest[line_end..];
         }
         let link = document().create_element_ns(Some(SVG_NAMESPACE), "a").ok()?;
         link.set_attribute("href", captions.link).ok()?;
@@ -176,7 +177,7 @@ impl SvgImage {
 
 fn inline_styles(source: &Element, copy: &Element) {
     if let Ok(Some(style)) = window().get_computed_style(source) {
-        let line: String = INLINED_STYLES
+        let css: String = INLINED_STYLES
             .iter()
             .filter_map(|name| {
                 let value = style.get_property_value(name).ok()?;
@@ -185,12 +186,12 @@ fn inline_styles(source: &Element, copy: &Element) {
             })
             .collect();
         // The Content Security Policy forbids setting the `style` attribute.
-        copy.unchecked_ref::<web_sys::HtmlElement>().style().set_css_text(&line);
+        copy.unchecked_ref::<web_sys::HtmlElement>().style().set_css_text(&css);
     }
     let (from, to) = (source.children(), copy.children());
     for index in 0..from.length().min(to.length()) {
-        if let (Some(one), Some(other)) = (from.item(index), to.item(index)) {
-            inline_styles(&one, &other);
+        if let (Some(source_child), Some(copy_child)) = (from.item(index), to.item(index)) {
+            inline_styles(&source_child, &copy_child);
         }
     }
 }
@@ -201,21 +202,21 @@ pub fn file_stem(title: &str) -> String {
     words.take(6).fold("shardlab".to_owned(), |name, word| name + "-" + &word.to_ascii_lowercase())
 }
 
-pub fn download_svg(picture: Option<&SvgImage>, title: &str) {
-    if let Some(picture) = picture {
-        download_text(&(file_stem(title) + ".svg"), "image/svg+xml", &picture.text);
+pub fn download_svg(image: Option<&SvgImage>, title: &str) {
+    if let Some(image) = image {
+        download_text(&(file_stem(title) + ".svg"), "image/svg+xml", &image.text);
     }
 }
 
 /// Rasterizes at twice the on-screen size.
-pub fn download_png(picture: Option<&SvgImage>, title: &str) {
+pub fn download_png(image: Option<&SvgImage>, title: &str) {
     let name = file_stem(title) + ".png";
-    let Some(SvgImage { text, width, height }) = picture.cloned() else { return };
+    let Some(SvgImage { text, width, height }) = image.cloned() else { return };
     let parts = js_sys::Array::of1(&JsValue::from_str(&text));
     let Some(url) = blob_url(&parts, "image/svg+xml;charset=utf-8") else { return };
     let Ok(image) = HtmlImageElement::new() else { return };
-    let drawn = image.clone();
-    let loaded = Closure::once_into_js(move || {
+    let loaded_image = image.clone();
+    let on_load = Closure::once_into_js(move || {
         let Some(canvas) = document().create_element("canvas").ok() else { return };
         let canvas: HtmlCanvasElement = canvas.unchecked_into();
         canvas.set_width((width * 2.0) as u32);
@@ -229,7 +230,7 @@ pub fn download_png(picture: Option<&SvgImage>, title: &str) {
             return;
         };
         let _ = context.draw_image_with_html_image_element_and_dw_and_dh(
-            &drawn,
+            &loaded_image,
             0.0,
             0.0,
             width * 2.0,
@@ -239,16 +240,16 @@ pub fn download_png(picture: Option<&SvgImage>, title: &str) {
             download_url(&name, &data);
         }
     });
-    image.set_onload(Some(loaded.unchecked_ref()));
+    image.set_onload(Some(on_load.unchecked_ref()));
     image.set_src(&url);
 }
 
 /// Returns whether the Clipboard API is available; does not await the write.
 pub fn copy_to_clipboard(text: &str) -> bool {
     let clipboard = js_sys::Reflect::get(&window().navigator(), &JsValue::from_str("clipboard"));
-    let allowed = clipboard.is_ok_and(|clipboard| !clipboard.is_undefined());
-    if allowed {
+    let available = clipboard.is_ok_and(|clipboard| !clipboard.is_undefined());
+    if available {
         let _ = window().navigator().clipboard().write_text(text);
     }
-    allowed
+    available
 }

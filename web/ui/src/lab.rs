@@ -7,9 +7,9 @@ use crate::player::{Player, SelectedItem};
 use crate::views::action::ScenarioAction;
 use crate::widgets::notice::Notice;
 use leptos::prelude::*;
+use shardlab_layout::comparison_spec::ComparisonSpec;
 use shardlab_layout::point::Rect;
 use shardlab_layout::timeline::TimeScale;
-use shardlab_layout::yardstick::ComparisonSpec;
 use shardlab_runtime::lab::Registry;
 
 /// The labs that the application offers.
@@ -148,7 +148,7 @@ pub struct Panel {
 pub struct StageContext {
     pub player: Player,
     /// A non-interactive thumbnail without titles or labels.
-    pub small: bool,
+    pub thumbnail: bool,
     /// The lab's clusters that fit on the stage.
     pub clusters: Memo<Vec<usize>>,
     /// Bounds of all clusters, by cluster index.

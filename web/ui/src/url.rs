@@ -7,9 +7,9 @@ use crate::player::{SelectedItem, StageMode};
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct UrlState {
     /// The encoded scenario; empty for the start page.
-    pub link: String,
+    pub encoded_scenario: String,
     /// Simulated time, in microseconds.
-    pub at: Option<u64>,
+    pub time_micros: Option<u64>,
     pub selection: Vec<SelectedItem>,
     /// Overrides the scenario's default mode.
     pub stage_mode: Option<StageMode>,
@@ -23,7 +23,7 @@ impl UrlState {
         let mut state = Self { embed: query.contains("embed=1"), ..Self::default() };
         for part in hash.trim_start_matches('#').split('&') {
             if let Some(value) = part.strip_prefix("at=") {
-                state.at = value.parse().ok();
+                state.time_micros = value.parse().ok();
             } else if let Some(value) = part.strip_prefix("sel=") {
                 state.selection =
                     value.split('+').filter_map(SelectedItem::decode).take(2).collect();
@@ -31,8 +31,8 @@ impl UrlState {
                 state.stage_mode = StageMode::decode(value);
             } else if part == "embed=1" {
                 state.embed = true;
-            } else if state.link.is_empty() {
-                state.link = part.to_owned();
+            } else if state.encoded_scenario.is_empty() {
+                state.encoded_scenario = part.to_owned();
             }
         }
         state
@@ -40,8 +40,8 @@ impl UrlState {
 
     #[must_use]
     pub fn to_fragment(&self) -> String {
-        let mut text = format!("#{}", self.link);
-        if let Some(at) = self.at.filter(|at| *at > 0) {
+        let mut text = format!("#{}", self.encoded_scenario);
+        if let Some(at) = self.time_micros.filter(|at| *at > 0) {
             text.push_str(&format!("&at={at}"));
         }
         if !self.selection.is_empty() {
@@ -116,8 +116,8 @@ mod tests {
     #[test]
     fn fragment_round_trips() {
         let state = UrlState {
-            link: "1.abc-_".to_owned(),
-            at: Some(1_200_000),
+            encoded_scenario: "1.abc-_".to_owned(),
+            time_micros: Some(1_200_000),
             selection: vec![SelectedItem::Node("a.n3".to_owned()), SelectedItem::Message(9)],
             stage_mode: Some(StageMode::History),
             embed: true,
@@ -128,7 +128,7 @@ mod tests {
     #[test]
     fn parses_gallery_link() {
         let state = UrlState::parse(&format!("{}&view=history", gallery("one-order")), "");
-        assert_eq!(gallery_name(&state.link), Some("one-order"));
+        assert_eq!(gallery_name(&state.encoded_scenario), Some("one-order"));
         assert_eq!(state.stage_mode, Some(StageMode::History));
         assert_eq!(gallery_name("1.abc"), None);
     }
@@ -137,7 +137,7 @@ mod tests {
     fn empty_fragment_is_the_start_page() {
         assert_eq!(UrlState::parse("", ""), UrlState::default());
         assert!(UrlState::parse("#", "?embed=1").embed);
-        assert_eq!(UrlState::parse("#x&at=nonsense", "").at, None);
+        assert_eq!(UrlState::parse("#x&at=nonsense", "").time_micros, None);
         assert_eq!(UrlState::parse("#x&view=nonsense", "").stage_mode, None);
     }
 }

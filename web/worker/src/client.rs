@@ -60,7 +60,7 @@ impl Worker {
         });
         let on_error = Closure::new(move || self.fail(LOAD_FAILED));
         let Some(connection) = Connection::open(on_message, on_error) else {
-            return self.fail(J::UNAVAILABLE);
+            return self.fail(J::UNAVAILABLE_MESSAGE);
         };
         self.connection.set_value(Some(connection));
         self.running.set(true);
@@ -69,7 +69,9 @@ impl Worker {
 
     /// Sends a follow-up request to the current job, if there is one.
     pub fn send(self, request: &Request) {
-        let sent = self.connection.with_value(|open| open.as_ref().map(|open| open.post(request)));
+        let sent = self.connection.with_value(|connection| {
+            connection.as_ref().map(|connection| connection.post(request))
+        });
         if let Some(Err(error)) = sent {
             self.fail(&String::from(error.unchecked_into::<js_sys::Error>().message()));
         }

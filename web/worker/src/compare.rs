@@ -18,7 +18,7 @@ pub struct CompareJob {
 impl Job for CompareJob {
     type Response = CompareResponse;
 
-    const UNAVAILABLE: &str =
+    const UNAVAILABLE_MESSAGE: &str =
         "Comparing strategies requires web workers, which are unavailable.";
 
     fn into_request(self) -> Request {

@@ -19,7 +19,7 @@ impl Job for DryRunJob {
     type Response = DryRunResponse;
 
     fn into_request(self) -> Request {
-        Request::Rehearsal(self)
+        Request::DryRun(self)
     }
 }
 
@@ -56,7 +56,7 @@ pub enum Outcome {
         /// The result of the first statement that ended at or after the requested time.
         summary: Option<String>,
         /// The number of expectations that held.
-        held: usize,
+        passed: usize,
         /// The number of expectations.
         total: usize,
     },

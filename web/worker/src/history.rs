@@ -18,7 +18,7 @@ pub struct HistoryJob {
 impl Job for HistoryJob {
     type Response = HistoryResponse;
 
-    const UNAVAILABLE: &str = "web workers are unavailable";
+    const UNAVAILABLE_MESSAGE: &str = "web workers are unavailable";
 
     fn into_request(self) -> Request {
         Request::History(self)
@@ -40,7 +40,7 @@ pub enum HistoryResponse {
     /// The check has finished.
     Checked {
         /// The verdict, with the counterexample or the busiest key.
-        story: HistoryReport,
+        report: HistoryReport,
         /// Wall-clock time for parsing and checking.
         elapsed_ms: f64,
     },
@@ -74,11 +74,11 @@ pub fn to_layout(history: OperationHistoryView) -> HistoryReport {
     let bar = |bar: HistoryBarView| OperationBar {
         client: bar.client,
         label: bar.label,
-        response: bar.answer,
+        response: bar.response,
         from: bar.from,
         to: bar.to,
-        call_id: bar.called,
-        return_id: bar.returned,
+        call_id: bar.call_ref,
+        return_id: bar.return_ref,
         order: bar.linearization_index,
         state: bar.state,
         culprit: bar.culprit,
@@ -91,7 +91,7 @@ pub fn to_layout(history: OperationHistoryView) -> HistoryReport {
         reason: history.reason,
         operations: history.operations,
         keys: history.keys,
-        busiest_keys: history.busiest,
+        busiest_keys: history.busiest_keys,
         key: history.key,
         joined_keys: history.group_key_count,
         key_operations: history.key_operations,

@@ -28,7 +28,7 @@ pub trait Job {
     type Response: Serialize + DeserializeOwned;
 
     /// The error shown where workers cannot be created, such as in a sandboxed frame.
-    const UNAVAILABLE: &str = "This feature requires web workers, which are unavailable.";
+    const UNAVAILABLE_MESSAGE: &str = "This feature requires web workers, which are unavailable.";
 
     /// Wraps the job for sending.
     fn into_request(self) -> Request;
@@ -42,11 +42,11 @@ pub enum Request {
     /// Minimizes a failing scenario.
     Shrink(shrink::ShrinkJob),
     /// Measures variants of a scenario.
-    Family(parameter_sweep::ParameterSweepJob),
+    ParameterSweep(parameter_sweep::ParameterSweepJob),
     /// Compares placement strategies.
     Compare(compare::CompareJob),
     /// Runs a slow SQL statement.
-    Rehearsal(dry_run::DryRunJob),
+    DryRun(dry_run::DryRunJob),
     /// Checks an imported history.
     History(history::HistoryJob),
     /// Selects another part of the history that this worker has checked.

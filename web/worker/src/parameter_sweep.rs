@@ -20,7 +20,7 @@ impl Job for ParameterSweepJob {
     type Response = ParameterSweepResponse;
 
     fn into_request(self) -> Request {
-        Request::Family(self)
+        Request::ParameterSweep(self)
     }
 }
 
@@ -29,7 +29,7 @@ pub enum ParameterSweepResponse {
     /// The number of results that will follow.
     Total(u32),
     /// The next finished run.
-    Member(VariantResult),
+    Variant(VariantResult),
     /// All variants have run.
     Done,
 }
@@ -48,7 +48,7 @@ pub struct VariantResult {
     /// The parameter value or seed, as written.
     pub value: String,
     /// The value as a number, if it is numeric.
-    pub amount: Option<f64>,
+    pub numeric_value: Option<f64>,
     /// The scenario source of this variant.
     pub scenario: String,
     /// The metrics at the end of the run.

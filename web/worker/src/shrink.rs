@@ -18,7 +18,7 @@ pub struct ShrinkJob {
 impl Job for ShrinkJob {
     type Response = ShrinkResponse;
 
-    const UNAVAILABLE: &str = "Shrinking requires web workers, which are unavailable.";
+    const UNAVAILABLE_MESSAGE: &str = "Shrinking requires web workers, which are unavailable.";
 
     fn into_request(self) -> Request {
         Request::Shrink(self)

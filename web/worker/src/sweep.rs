@@ -20,7 +20,7 @@ pub struct SweepJob {
 impl Job for SweepJob {
     type Response = SweepResponse;
 
-    const UNAVAILABLE: &str = "Seed sweeps require web workers, which are unavailable.";
+    const UNAVAILABLE_MESSAGE: &str = "Seed sweeps require web workers, which are unavailable.";
 
     fn into_request(self) -> Request {
         Request::Sweep(self)
@@ -44,9 +44,9 @@ pub struct SeedReport {
     /// Whether every expectation held.
     pub holds: bool,
     /// The failed expectations, each with the measured value.
-    pub failed: Vec<String>,
+    pub failure_details: Vec<String>,
     /// The failed expectations as written in the scenario.
-    pub broken: Vec<String>,
+    pub failed_expectations: Vec<String>,
     /// The number of undecided expectations.
     pub undecided: u32,
     /// Expectations about invariants that the run never exercised.

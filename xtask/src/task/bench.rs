@@ -73,29 +73,30 @@ impl Benchmark {
 impl Options {
     /// The benchmarks to run natively and those to run in the browser.
     fn select(&self) -> (Vec<Benchmark>, Vec<Benchmark>) {
-        let named = !self.benchmarks.is_empty();
-        let selected = if named { &self.benchmarks } else { Benchmark::value_variants() };
+        let is_explicit = !self.benchmarks.is_empty();
+        let selected = if is_explicit { &self.benchmarks } else { Benchmark::value_variants() };
         let wants_browser = self.browser || self.dist.is_some();
         let native = selected.iter().filter(|benchmark| benchmark.runs_natively());
         let browser = selected.iter().filter(|benchmark| {
-            benchmark.runs_in_browser() && (wants_browser || named && !benchmark.runs_natively())
+            benchmark.runs_in_browser()
+                && (wants_browser || is_explicit && !benchmark.runs_natively())
         });
         (native.copied().collect(), browser.copied().collect())
     }
 }
 
 pub(crate) fn run(options: &Options) -> Result<()> {
-    const PEERS: &str = "--release --manifest-path tests/peers/Cargo.toml";
+    const NATIVE_BENCH_ARGS: &str = "--release --manifest-path tests/peers/Cargo.toml";
     let (native, browser) = options.select();
     if native.iter().any(|benchmark| *benchmark != Benchmark::Commit) {
-        shell::run(&mut cargo(&format!("build {PEERS}")))?;
+        shell::run(&mut cargo(&format!("build {NATIVE_BENCH_ARGS}")))?;
     }
     let mut success = true;
     // One process each, so that no benchmark inherits another's heap.
     for benchmark in native {
         let mut command = match benchmark {
             Benchmark::Commit => harness("bench")?,
-            _ => cargo(&format!("run --quiet {PEERS} --")),
+            _ => cargo(&format!("run --quiet {NATIVE_BENCH_ARGS} --")),
         };
         success &= command.arg(value_name(&benchmark)).status()?.success();
     }
@@ -116,7 +117,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_page_is_needed_only_on_request() {
+    fn browser_benchmarks_run_only_on_request() {
         let in_browser =
             |benchmarks, browser| Options { benchmarks, browser, dist: None }.select().1;
         assert!(in_browser(vec![], false).is_empty());

@@ -28,7 +28,7 @@ pub(crate) struct Options {
     only: Vec<String>,
     /// Throttle Chromium's CPU by this factor, to expose races in end-to-end flows.
     #[arg(long, alias = "slower", default_value_t = 1)]
-    slower: u32,
+    cpu_slowdown: u32,
     /// Test the page in this directory instead of building it.
     #[arg(long)]
     dist: Option<PathBuf>,
@@ -172,7 +172,7 @@ impl Runner<'_> {
     }
 
     fn e2e(&mut self) -> Result<()> {
-        let Options { full, only, slower, dist, .. } = self.options;
+        let Options { full, only, cpu_slowdown, dist, .. } = self.options;
         let engines = self.engine_args()?;
         let dist = match dist {
             Some(dist) => dist.clone(),
@@ -180,7 +180,7 @@ impl Runner<'_> {
             None => build::dev_page()?,
         };
         let mut e2e = harness("e2e")?;
-        e2e.arg(dist).args(engines).arg(format!("--slower={slower}"));
+        e2e.arg(dist).args(engines).arg(format!("--slower={cpu_slowdown}"));
         e2e.args(only.iter().map(|text| format!("--only={text}")));
         // The CI tier runs only the smoke-test subset of the flows.
         e2e.args((!full && only.is_empty()).then_some("--main"));

@@ -18,7 +18,7 @@ pub type Tables = [(&'static str, String); 8];
 
 /// The shard key of the large tables.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
-pub enum Key {
+pub enum ShardKey {
     /// Co-locate line items with their orders.
     Order,
     /// Co-locate orders with their customers.
@@ -38,7 +38,7 @@ pub struct TpchArgs {
     pub shards: usize,
     /// Shard keys to run the queries with.
     #[arg(long, value_enum, value_delimiter = ',', default_value = "order")]
-    pub key: Vec<Key>,
+    pub key: Vec<ShardKey>,
 }
 
 /// The 22 queries.
@@ -73,16 +73,16 @@ pub fn generate(scale: f64) -> Result<Tables, SqlCommandError> {
 }
 
 /// Creates the tables and fills them.
-pub fn load(cluster: &mut Cluster, tables: &Tables, key: Key) -> Result<(), SqlCommandError> {
+pub fn load(cluster: &mut Cluster, tables: &Tables, key: ShardKey) -> Result<(), SqlCommandError> {
     run_query(cluster, SCHEMA)?;
     for (name, text) in tables {
         import::copy(cluster, name, &[], text.clone())
             .map_err(|error| SqlCommandError::Load { table: name, error })?;
     }
     let reshard = match key {
-        Key::Order => return Ok(()),
-        Key::Customer => "alter table orders shard by hash (o_custkey)",
-        Key::Part => "alter table lineitem shard by hash (l_partkey)",
+        ShardKey::Order => return Ok(()),
+        ShardKey::Customer => "alter table orders shard by hash (o_custkey)",
+        ShardKey::Part => "alter table lineitem shard by hash (l_partkey)",
     };
     run_query(cluster, reshard).map(drop)
 }
@@ -95,7 +95,8 @@ fn run_query(cluster: &mut Cluster, text: &str) -> Result<Reply, SqlCommandError
 /// tolerance; all other values must match exactly.
 #[must_use]
 pub fn difference(actual: &[Row], expected: &[String]) -> Option<String> {
-    let same = |(actual, expected): (&Value, &str)| match (actual, expected.parse::<f64>()) {
+    let values_match = |(actual, expected): (&Value, &str)| match (actual, expected.parse::<f64>())
+    {
         (Value::Numeric(actual), Ok(expected)) if actual.scale() > 6 => {
             (actual.to_f64() - expected).abs() <= expected.abs() * 1e-13
         }
@@ -103,7 +104,7 @@ pub fn difference(actual: &[Row], expected: &[String]) -> Option<String> {
     };
     for (actual, expected) in actual.iter().zip(expected) {
         if actual.len() != expected.split('|').count()
-            || !actual.iter().zip(expected.split('|')).all(same)
+            || !actual.iter().zip(expected.split('|')).all(values_match)
         {
             return Some(format!("expected {expected}, found {actual:?}"));
         }
@@ -114,9 +115,9 @@ pub fn difference(actual: &[Row], expected: &[String]) -> Option<String> {
 
 /// Returns `false` if a result differs from DuckDB's.
 pub fn tpch(args: &TpchArgs) -> Result<bool, SqlCommandError> {
-    let (tables, mut oracle, mut passed) = (generate(args.scale)?, Vec::new(), true);
+    let (tables, mut duckdb_results, mut passed) = (generate(args.scale)?, Vec::new(), true);
     if duckdb::is_installed() {
-        oracle = duckdb::run_queries(&tables).map_err(SqlCommandError::DuckDb)?;
+        duckdb_results = duckdb::run_queries(&tables).map_err(SqlCommandError::DuckDb)?;
     } else {
         eprintln!("skipped the comparison: the Python module `duckdb` is not installed");
     }
@@ -128,24 +129,24 @@ pub fn tpch(args: &TpchArgs) -> Result<bool, SqlCommandError> {
             args.shards
         );
         let (mut bytes, mut log_ratio_sum) = (0, 0.0);
-        for (at, query) in queries().enumerate() {
+        for (index, query) in queries().enumerate() {
             let (mut reply, mut seconds) = (Reply::default(), f64::MAX);
             for _ in 0..3 {
                 let start = Instant::now();
                 reply = run_query(&mut cluster, query)?;
                 seconds = seconds.min(start.elapsed().as_secs_f64());
             }
-            let moved = reply.traffic;
-            bytes += moved.bytes;
+            let traffic = reply.traffic;
+            bytes += traffic.bytes;
             print!(
                 "{:5} {:6} {:10} {:11} {:8.1}",
-                at + 1,
-                moved.rounds,
-                moved.rows,
-                moved.bytes,
+                index + 1,
+                traffic.rounds,
+                traffic.rows,
+                traffic.bytes,
                 seconds * 1e3
             );
-            if let Some((duckdb_seconds, rows)) = oracle.get(at) {
+            if let Some((duckdb_seconds, rows)) = duckdb_results.get(index) {
                 let difference = difference(&reply.rows, rows);
                 passed &= difference.is_none();
                 log_ratio_sum += (seconds / duckdb_seconds).ln();
@@ -158,10 +159,10 @@ pub fn tpch(args: &TpchArgs) -> Result<bool, SqlCommandError> {
             println!();
         }
         println!("{bytes} bytes moved in total");
-        if !oracle.is_empty() {
+        if !duckdb_results.is_empty() {
             println!(
                 "geometric mean: {:.2} of DuckDB's time",
-                (log_ratio_sum / oracle.len() as f64).exp()
+                (log_ratio_sum / duckdb_results.len() as f64).exp()
             );
         }
     }

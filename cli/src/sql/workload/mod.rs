@@ -163,7 +163,7 @@ impl Client<'_> {
         })
     }
 
-    fn chance(&mut self, percent: u64) -> bool {
+    fn percent_chance(&mut self, percent: u64) -> bool {
         self.rng.below(100) < percent
     }
 }
@@ -200,10 +200,10 @@ pub fn workload(args: &WorkloadArgs) -> Result<bool, WorkloadError> {
         "transaction         count  rolled back  distributed  scatters   rounds/txn   messages/txn"
     );
     for (kind, TxnStats { count, rolled_back, distributed, scatters, rounds, messages }) in costs {
-        let [share, rounds, messages] =
+        let [distributed_percent, rounds, messages] =
             [100 * distributed, rounds, messages].map(|it| it as f64 / count as f64);
         println!(
-            "{kind:18}{count:7}{rolled_back:13}{share:11.1} %{scatters:10}{rounds:13.1}{messages:15.1}"
+            "{kind:18}{count:7}{rolled_back:13}{distributed_percent:11.1} %{scatters:10}{rounds:13.1}{messages:15.1}"
         );
     }
     println!("the tables are consistent");

@@ -11,14 +11,14 @@ fn balance(client: &mut Client<'_>, table: &str, id: &str) -> Result<i64, Worklo
     value.parse().map_err(|source| WorkloadError::InvalidBalance { value, source })
 }
 
-fn add(client: &mut Client<'_>, table: &str, id: &str, amount: i64) -> WorkloadResult {
+fn add_to_balance(client: &mut Client<'_>, table: &str, id: &str, amount: i64) -> WorkloadResult {
     client.run(&format!("update {table} set bal = bal + {amount} where custid = {id}"))
 }
 
 /// Looks up a random customer's ID by name. 90 % of lookups go to a hotspot of 100 customers.
-fn customer(client: &mut Client<'_>, customers: u64) -> Result<String, WorkloadError> {
-    let among = if client.chance(90) { 100 } else { customers };
-    let number = client.rng.between(1, among);
+fn random_customer(client: &mut Client<'_>, customers: u64) -> Result<String, WorkloadError> {
+    let max_customer = if client.percent_chance(90) { 100 } else { customers };
+    let number = client.rng.between(1, max_customer);
     client.query_scalar(&format!("select custid from accounts where name = 'c{number}'"))
 }
 
@@ -28,35 +28,37 @@ fn transact(
     kind: &str,
     customers: u64,
 ) -> Result<Option<i64>, WorkloadError> {
-    let (id, amount) = (&customer(client, customers)?, client.rng.between(1, 2_000) as i64);
-    let both = |client: &mut Client<'_>| {
+    let (id, amount) = (&random_customer(client, customers)?, client.rng.between(1, 2_000) as i64);
+    let read_balances = |client: &mut Client<'_>| {
         Ok::<_, WorkloadError>((balance(client, "savings", id)?, balance(client, "checking", id)?))
     };
     let (table, amount) = match kind {
-        "balance" => return both(client).map(|_| Some(0)),
+        "balance" => return read_balances(client).map(|_| Some(0)),
         "deposit-checking" => ("checking", amount),
         // Shift the amount down by 1,000, so that about half of these are withdrawals.
         "transact-savings" if balance(client, "savings", id)? + amount >= 1_000 => {
             ("savings", amount - 1_000)
         }
         "write-check" => {
-            let (savings, checking) = both(client)?;
+            let (savings, checking) = read_balances(client)?;
             ("checking", -amount - if savings + checking < amount { OVERDRAFT_PENALTY } else { 0 })
         }
         "amalgamate" => {
-            let (other, (savings, checking)) = (customer(client, customers)?, both(client)?);
-            add(client, "savings", id, -savings)?;
-            add(client, "checking", id, -checking)?;
-            return add(client, "checking", &other, savings + checking).map(|()| Some(0));
+            let (recipient, (savings, checking)) =
+                (random_customer(client, customers)?, read_balances(client)?);
+            add_to_balance(client, "savings", id, -savings)?;
+            add_to_balance(client, "checking", id, -checking)?;
+            return add_to_balance(client, "checking", &recipient, savings + checking)
+                .map(|()| Some(0));
         }
         "send-payment" if balance(client, "checking", id)? >= amount => {
-            let other = customer(client, customers)?;
-            add(client, "checking", id, -amount)?;
-            return add(client, "checking", &other, amount).map(|()| Some(0));
+            let recipient = random_customer(client, customers)?;
+            add_to_balance(client, "checking", id, -amount)?;
+            return add_to_balance(client, "checking", &recipient, amount).map(|()| Some(0));
         }
         _ => return Ok(None),
     };
-    add(client, table, id, amount).map(|()| Some(amount))
+    add_to_balance(client, table, id, amount).map(|()| Some(amount))
 }
 
 pub(super) fn run(client: &mut Client<'_>, args: &WorkloadArgs) -> WorkloadResult {

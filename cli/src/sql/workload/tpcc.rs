@@ -7,7 +7,7 @@
 use super::{Client, WorkloadArgs, WorkloadError, WorkloadResult};
 
 const ITEMS: u64 = 1_000;
-const CUSTOMERS: u64 = 30;
+const CUSTOMERS_PER_DISTRICT: u64 = 30;
 
 /// Queries for rows that violate consistency conditions 1 to 5, 8 and 12 of clause 3.3.2, and for
 /// stock that does not match the orders.
@@ -71,33 +71,36 @@ fn nurand(client: &mut Client<'_>, mask: u64, max: u64) -> u64 {
 }
 
 /// A remote warehouse with probability `percent`, otherwise the home warehouse.
-fn warehouse(client: &mut Client<'_>, terminal: &Terminal<'_>, percent: u64) -> u64 {
-    let all = terminal.args.scale;
-    if all > 1 && client.chance(percent) {
-        (terminal.w + client.rng.below(all - 1)) % all + 1
+fn pick_warehouse(client: &mut Client<'_>, terminal: &Terminal<'_>, percent: u64) -> u64 {
+    let warehouses = terminal.args.scale;
+    if warehouses > 1 && client.percent_chance(percent) {
+        (terminal.w + client.rng.below(warehouses - 1)) % warehouses + 1
     } else {
         terminal.w
     }
 }
 
 /// Selects a customer by ID (40 %) or as the median match of a last name (clause 2.5.2.2).
-fn customer(client: &mut Client<'_>, w: u64, d: u64) -> Result<String, WorkloadError> {
-    if client.chance(40) {
-        return Ok(nurand(client, 7, CUSTOMERS).to_string());
+fn pick_customer(client: &mut Client<'_>, w: u64, d: u64) -> Result<String, WorkloadError> {
+    if client.percent_chance(40) {
+        return Ok(nurand(client, 7, CUSTOMERS_PER_DISTRICT).to_string());
     }
-    let last = nurand(client, 3, 10) - 1;
-    let all = client.query(&format!(
-        "select c_id from customer where c_w_id = {w} and c_d_id = {d} and c_last = 'last {last}' order by c_first"
+    let last_name = nurand(client, 3, 10) - 1;
+    let matches = client.query(&format!(
+        "select c_id from customer where c_w_id = {w} and c_d_id = {d} and c_last = 'last {last_name}' order by c_first"
     ))?;
-    all.get(all.len().saturating_sub(1) / 2).map(|it| it.concat()).ok_or(WorkloadError::NoCustomer)
+    matches
+        .get(matches.len().saturating_sub(1) / 2)
+        .map(|it| it.concat())
+        .ok_or(WorkloadError::NoCustomer)
 }
 
 fn new_order(client: &mut Client<'_>, terminal: &Terminal<'_>) -> WorkloadResult {
     let Terminal { args, w, d, now } = terminal;
-    let (c, count) = (nurand(client, 7, CUSTOMERS), client.rng.between(5, 15));
+    let (c, count) = (nurand(client, 7, CUSTOMERS_PER_DISTRICT), client.rng.between(5, 15));
     let suppliers: Vec<u64> =
-        (0..count).map(|_| warehouse(client, terminal, args.remote_lines)).collect();
-    let local = u8::from(suppliers.iter().all(|it| it == w));
+        (0..count).map(|_| pick_warehouse(client, terminal, args.remote_lines)).collect();
+    let all_local = u8::from(suppliers.iter().all(|it| it == w));
     client.query_scalar(&format!(
         "select c_discount, c_last, c_credit, w_tax from customer, warehouse \
         where w_id = {w} and c_w_id = w_id and c_d_id = {d} and c_id = {c}"
@@ -106,23 +109,24 @@ fn new_order(client: &mut Client<'_>, terminal: &Terminal<'_>) -> WorkloadResult
         "update district set d_next_o_id = d_next_o_id + 1 where d_w_id = {w} and d_id = {d} returning d_next_o_id - 1, d_tax"
     ))?;
     client.run(&format!(
-        "insert into orders values ({w}, {d}, {o}, {c}, {now}, null, {count}, {local})"
+        "insert into orders values ({w}, {d}, {o}, {c}, {now}, null, {count}, {all_local})"
     ))?;
     client.run(&format!("insert into new_order values ({w}, {d}, {o})"))?;
-    for (line, from) in (1..).zip(suppliers) {
+    for (line, supplier) in (1..).zip(suppliers) {
         // One order in a hundred ends with an item that does not exist.
-        let item = if line == count && client.chance(1) { 0 } else { nurand(client, 63, ITEMS) };
+        let item =
+            if line == count && client.percent_chance(1) { 0 } else { nurand(client, 63, ITEMS) };
         let found = client
             .query(&format!("select i_price, i_name, i_data from item where i_id = {item}"))?;
         let Some(price) = found.first().map(|it| &it[0]) else { return client.run("rollback") };
-        let (n, remote) = (client.rng.between(1, 10), u8::from(from != *w));
+        let (quantity, remote) = (client.rng.between(1, 10), u8::from(supplier != *w));
         let info = client.query_scalar(&format!(
-            "update stock set s_quantity = s_quantity - {n} + case when s_quantity >= {n} + 10 then 0 else 91 end, \
-            s_ytd = s_ytd + {n}, s_order_cnt = s_order_cnt + 1, s_remote_cnt = s_remote_cnt + {remote} \
-            where s_w_id = {from} and s_i_id = {item} returning s_dist_{d:02}, s_quantity, s_data"
+            "update stock set s_quantity = s_quantity - {quantity} + case when s_quantity >= {quantity} + 10 then 0 else 91 end, \
+            s_ytd = s_ytd + {quantity}, s_order_cnt = s_order_cnt + 1, s_remote_cnt = s_remote_cnt + {remote} \
+            where s_w_id = {supplier} and s_i_id = {item} returning s_dist_{d:02}, s_quantity, s_data"
         ))?;
         client.run(&format!(
-            "insert into order_line values ({w}, {d}, {o}, {line}, {item}, {from}, null, {n}, {n} * {price}, '{info}')"
+            "insert into order_line values ({w}, {d}, {o}, {line}, {item}, {supplier}, null, {quantity}, {quantity} * {price}, '{info}')"
         ))?;
     }
     client.run("commit")
@@ -138,9 +142,9 @@ fn payment(client: &mut Client<'_>, terminal: &Terminal<'_>) -> WorkloadResult {
     let district = client.query_scalar(&format!(
         "update district set d_ytd = d_ytd + {amount} where d_w_id = {w} and d_id = {d} returning d_name"
     ))?;
-    let c_w = warehouse(client, terminal, args.remote_payments);
+    let c_w = pick_warehouse(client, terminal, args.remote_payments);
     let c_d = if c_w == *w { *d } else { client.rng.between(1, 10) };
-    let c = customer(client, c_w, c_d)?;
+    let c = pick_customer(client, c_w, c_d)?;
     client.query_scalar(&format!(
         "update customer set c_balance = c_balance - {amount}, c_ytd_payment = c_ytd_payment + {amount}, \
         c_payment_cnt = c_payment_cnt + 1, \
@@ -152,7 +156,7 @@ fn payment(client: &mut Client<'_>, terminal: &Terminal<'_>) -> WorkloadResult {
 }
 
 fn order_status(client: &mut Client<'_>, &Terminal { w, d, .. }: &Terminal<'_>) -> WorkloadResult {
-    let c = customer(client, w, d)?;
+    let c = pick_customer(client, w, d)?;
     client.query_scalar(&format!("select c_balance, c_first, c_last from customer where c_w_id = {w} and c_d_id = {d} and c_id = {c}"))?;
     let o = client.query_scalar(&format!(
         "select o_id, o_entry_d, o_carrier_id from orders where o_w_id = {w} and o_d_id = {d} and o_c_id = {c} \
@@ -168,18 +172,18 @@ fn order_status(client: &mut Client<'_>, &Terminal { w, d, .. }: &Terminal<'_>) 
 fn delivery(client: &mut Client<'_>, Terminal { w, now, .. }: &Terminal<'_>) -> WorkloadResult {
     let carrier = client.rng.between(1, 10);
     for d in 1..=10 {
-        let waiting = format!("from new_order where no_w_id = {w} and no_d_id = {d}");
+        let undelivered = format!("from new_order where no_w_id = {w} and no_d_id = {d}");
         let oldest = client
-            .query(&format!("select no_o_id {waiting} order by no_o_id limit 1 for update"))?;
+            .query(&format!("select no_o_id {undelivered} order by no_o_id limit 1 for update"))?;
         let Some(o) = oldest.first().map(|it| &it[0]) else { continue };
-        client.run(&format!("delete {waiting} and no_o_id = {o}"))?;
+        client.run(&format!("delete {undelivered} and no_o_id = {o}"))?;
         let c = client.query_scalar(&format!(
             "update orders set o_carrier_id = {carrier} where o_w_id = {w} and o_d_id = {d} and o_id = {o} returning o_c_id"
         ))?;
-        let lines = format!("where ol_w_id = {w} and ol_d_id = {d} and ol_o_id = {o}");
-        client.run(&format!("update order_line set ol_delivery_d = {now} {lines}"))?;
+        let line_filter = format!("where ol_w_id = {w} and ol_d_id = {d} and ol_o_id = {o}");
+        client.run(&format!("update order_line set ol_delivery_d = {now} {line_filter}"))?;
         client.run(&format!(
-            "update customer set c_balance = c_balance + (select sum(ol_amount) from order_line {lines}), \
+            "update customer set c_balance = c_balance + (select sum(ol_amount) from order_line {line_filter}), \
             c_delivery_cnt = c_delivery_cnt + 1 where c_w_id = {w} and c_d_id = {d} and c_id = {c}"
         ))?;
     }
@@ -187,13 +191,13 @@ fn delivery(client: &mut Client<'_>, Terminal { w, now, .. }: &Terminal<'_>) -> 
 }
 
 fn stock_level(client: &mut Client<'_>, Terminal { w, d, .. }: &Terminal<'_>) -> WorkloadResult {
-    let next = client.query_scalar(&format!(
+    let next_order = client.query_scalar(&format!(
         "select d_next_o_id from district where d_w_id = {w} and d_id = {d}"
     ))?;
-    let low = client.rng.between(10, 20);
+    let threshold = client.rng.between(10, 20);
     client.query_scalar(&format!(
         "select count(distinct s_i_id) from order_line join stock on s_w_id = ol_w_id and s_i_id = ol_i_id \
-        where ol_w_id = {w} and ol_d_id = {d} and ol_o_id >= {next} - 20 and ol_o_id < {next} and s_quantity < {low}"
+        where ol_w_id = {w} and ol_d_id = {d} and ol_o_id >= {next_order} - 20 and ol_o_id < {next_order} and s_quantity < {threshold}"
     ))?;
     client.run("commit")
 }

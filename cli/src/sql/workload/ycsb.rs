@@ -7,7 +7,7 @@ const SKEW: f64 = 0.99;
 
 pub(super) fn run(client: &mut Client<'_>, args: &WorkloadArgs) -> WorkloadResult {
     let mut records = args.scale * 1_000;
-    let columns: Vec<String> = (0..10).map(|at| format!("field{at} text")).collect();
+    let columns: Vec<String> = (0..10).map(|index| format!("field{index} text")).collect();
     let fields = vec![format!("'{:0100}'", 0); 10].join(", ");
     client.run(&format!(
         "create table usertable (ycsb_key bigint primary key, {})",
@@ -16,12 +16,12 @@ pub(super) fn run(client: &mut Client<'_>, args: &WorkloadArgs) -> WorkloadResul
     client.run(&format!(
         "insert into usertable select i, {fields} from generate_series(1, {records}) as i"
     ))?;
-    let (mut weights, mut total) = (Vec::new(), 0.0);
+    let (mut cumulative_weights, mut total) = (Vec::new(), 0.0);
     for rank in 1..=records {
         total += (rank as f64).powf(-SKEW);
-        weights.push(total);
+        cumulative_weights.push(total);
     }
-    let (percent, primary_op, secondary_op) = match args.name {
+    let (primary_percent, primary_op, secondary_op) = match args.name {
         WorkloadKind::YcsbA => (50, "read", "update"),
         WorkloadKind::YcsbB => (95, "read", "update"),
         WorkloadKind::YcsbD => (95, "read", "insert"),
@@ -31,14 +31,14 @@ pub(super) fn run(client: &mut Client<'_>, args: &WorkloadArgs) -> WorkloadResul
     };
     for txn_number in 1..=args.transactions {
         let sample = total * client.rng.below(1 << 40) as f64 / (1_u64 << 40) as f64;
-        let rank = weights.partition_point(|it| *it < sample) as u64;
+        let rank = cumulative_weights.partition_point(|it| *it < sample) as u64;
         let key = if args.name == WorkloadKind::YcsbD { records - rank } else { rank + 1 };
         let (field, length) = (client.rng.below(10), client.rng.between(1, 100));
         let read = format!("select * from usertable where ycsb_key = {key}");
         let update = format!(
             "update usertable set field{field} = '{txn_number:0100}' where ycsb_key = {key}"
         );
-        let kind = if client.chance(percent) { primary_op } else { secondary_op };
+        let kind = if client.percent_chance(primary_percent) { primary_op } else { secondary_op };
         client.start_txn(kind);
         match kind {
             "read" => drop(client.query_scalar(&read)?),

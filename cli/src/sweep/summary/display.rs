@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use super::{ExpectationCounts, MAX_LISTED_SEEDS, SeedOutcome, SweepSummary};
 
-const MAX_LISTED_REMARKS: usize = 20;
+const MAX_LISTED_WARNINGS: usize = 20;
 
 impl SweepSummary {
     /// The counts, followed by duplicate and missing seeds.
@@ -17,8 +17,8 @@ impl SweepSummary {
             let _ = writeln!(text, "  {} duplicate records ignored", self.duplicates);
         }
         if !missing.is_empty() {
-            let more = self.missing_count() - missing.len() as u64;
-            let _ = writeln!(text, "  missing seeds: {}", format_list(&missing, more));
+            let omitted = self.missing_count() - missing.len() as u64;
+            let _ = writeln!(text, "  missing seeds: {}", format_list(&missing, omitted));
         }
         text
     }
@@ -28,21 +28,24 @@ impl SweepSummary {
     pub fn json(&self) -> Value {
         let expectations = self.expectations();
         let expectation = |(text, count): (&String, &ExpectationCounts)| {
-            let ExpectationCounts { held, undecided, untested, total } = *count;
-            let failed = total - held - undecided - untested;
+            let ExpectationCounts { passed, undecided, untested, total } = *count;
+            let failed = total - passed - undecided - untested;
             json!({
-                "text": text, "all": total, "held": held, "failed": failed, "undecided": undecided,
+                "text": text, "all": total, "held": passed, "failed": failed, "undecided": undecided,
                 "untested": untested,
             })
         };
         let metric = |(name, mut values): (String, Vec<(f64, String)>)| {
-            values.sort_by(|one, two| one.0.total_cmp(&two.0));
-            let at = |percentile: usize| {
+            values.sort_by(|left, right| left.0.total_cmp(&right.0));
+            let at_percentile = |percentile: usize| {
                 values.get((values.len().max(1) - 1) * percentile / 100).map(|it| it.0)
             };
-            (name, json!({ "least": at(0), "median": at(50), "most": at(100) }))
+            (
+                name,
+                json!({ "least": at_percentile(0), "median": at_percentile(50), "most": at_percentile(100) }),
+            )
         };
-        let remark = |((line, message), seeds): ((u64, String), u64)| json!({ "line": line, "message": message, "seeds": seeds });
+        let warning = |((line, message), seeds): ((u64, String), u64)| json!({ "line": line, "message": message, "seeds": seeds });
         json!({
             "title": self.title,
             "text": self.digest,
@@ -57,7 +60,7 @@ impl SweepSummary {
             "missing_count": self.missing_count(),
             "missing": self.missing(),
             "expectations": expectations.iter().map(expectation).collect::<Vec<_>>(),
-            "remarks": self.remarks().into_iter().map(remark).collect::<Vec<_>>(),
+            "remarks": self.warnings().into_iter().map(warning).collect::<Vec<_>>(),
             "metrics": self.metrics().into_iter().map(metric).collect::<serde_json::Map<_, _>>(),
         })
     }
@@ -66,13 +69,11 @@ impl SweepSummary {
     pub fn render_counts(&self) -> String {
         let mut text = format!("{}: {} seeds", self.title, self.seeds.len());
         let (failing, undecided, untested) = (self.failing(), self.undecided(), self.untested());
-        let held = self.seeds.len() - failing.len() - undecided.len() - untested.len();
-        let _ = write!(text, ", {held} passed, {} failed", failing.len());
-        for (seeds, word) in
-            [(&undecided, "undecided"), (&untested, "untested")]
-        {
+        let passed = self.seeds.len() - failing.len() - undecided.len() - untested.len();
+        let _ = write!(text, ", {passed} passed, {} failed", failing.len());
+        for (seeds, label) in [(&undecided, "undecided"), (&untested, "untested")] {
             if !seeds.is_empty() {
-                let _ = write!(text, ", {} {word}", seeds.len());
+                let _ = write!(text, ", {} {label}", seeds.len());
             }
         }
         text.push('\n');
@@ -81,34 +82,35 @@ impl SweepSummary {
             let (count, list) = (truncated.len(), format_seeds(&truncated));
             let _ = writeln!(text, "  {count} truncated: {list}");
         }
-        for (expectation, ExpectationCounts { held, undecided, untested, total }) in
+        for (expectation, ExpectationCounts { passed, undecided, untested, total }) in
             self.expectations()
         {
-            let _ = write!(text, "  {held:>8} of {total}  {expectation}");
-            for (count, word) in [(undecided, "undecided"), (untested, "untested")] {
+            let _ = write!(text, "  {passed:>8} of {total}  {expectation}");
+            for (count, label) in [(undecided, "undecided"), (untested, "untested")] {
                 if count > 0 {
-                    let _ = write!(text, " ({count} {word})");
+                    let _ = write!(text, " ({count} {label})");
                 }
             }
             text.push('\n');
         }
-        let remarks = self.remarks();
-        for ((line, message), seeds) in remarks.iter().take(MAX_LISTED_REMARKS) {
+        let warnings = self.warnings();
+        for ((line, message), seeds) in warnings.iter().take(MAX_LISTED_WARNINGS) {
             let _ = writeln!(
                 text,
                 "  warning on line {line} ({seeds} of {}): {message}",
                 self.seeds.len()
             );
         }
-        if let more @ 1.. = remarks.len().saturating_sub(MAX_LISTED_REMARKS) {
-            let _ = writeln!(text, "  and {more} more warnings; --json lists all");
+        if let omitted @ 1.. = warnings.len().saturating_sub(MAX_LISTED_WARNINGS) {
+            let _ = writeln!(text, "  and {omitted} more warnings; --json lists all");
         }
         let mut constant_metrics = 0;
         for (name, mut values) in self.metrics() {
-            values.sort_by(|one, two| one.0.total_cmp(&two.0));
-            let at = |percentile: usize| &values[(values.len() - 1) * percentile / 100];
-            if at(0).0 < at(100).0 {
-                let (min, median, max) = (&at(0).1, &at(50).1, &at(100).1);
+            values.sort_by(|left, right| left.0.total_cmp(&right.0));
+            let at_percentile = |percentile: usize| &values[(values.len() - 1) * percentile / 100];
+            if at_percentile(0).0 < at_percentile(100).0 {
+                let (min, median, max) =
+                    (&at_percentile(0).1, &at_percentile(50).1, &at_percentile(100).1);
                 let _ = writeln!(text, "  {name}: min {min}, median {median}, max {max}");
             } else {
                 constant_metrics += 1;
@@ -131,12 +133,12 @@ impl SweepSummary {
 
 /// Lists up to `MAX_LISTED_SEEDS` seeds, followed by the number omitted.
 fn format_seeds(numbers: &[u64]) -> String {
-    let first = &numbers[..numbers.len().min(MAX_LISTED_SEEDS)];
-    format_list(first, (numbers.len() - first.len()) as u64)
+    let listed = &numbers[..numbers.len().min(MAX_LISTED_SEEDS)];
+    format_list(listed, (numbers.len() - listed.len()) as u64)
 }
 
-fn format_list(numbers: &[u64], more: u64) -> String {
-    let first: Vec<String> = numbers.iter().map(u64::to_string).collect();
-    let rest = if more > 0 { format!(" and {more} more") } else { String::new() };
-    first.join(" ") + &rest
+fn format_list(numbers: &[u64], omitted: u64) -> String {
+    let listed: Vec<String> = numbers.iter().map(u64::to_string).collect();
+    let rest = if omitted > 0 { format!(" and {omitted} more") } else { String::new() };
+    listed.join(" ") + &rest
 }

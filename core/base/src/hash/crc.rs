@@ -15,7 +15,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_check_value_holds() {
+    fn matches_reference_vectors() {
         assert_eq!(crc16(b"123456789"), 0x31c3);
         assert_eq!(crc16(b""), 0);
         assert_eq!(crc16(b"somekey") % 16_384, 11_058);

@@ -17,7 +17,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_published_values_hold() {
+    fn matches_reference_vectors() {
         assert_eq!((fnv1a_32(b""), fnv1a_64(b"")), (0x811c_9dc5, 0xcbf2_9ce4_8422_2325));
         assert_eq!((fnv1a_32(b"a"), fnv1a_64(b"a")), (0xe40c_292c, 0xaf63_dc4c_8601_ec8c));
         assert_eq!(

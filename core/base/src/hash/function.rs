@@ -57,7 +57,7 @@ impl HashFunction {
 
     #[must_use]
     pub fn from_name(name: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|family| family.name() == name)
+        Self::ALL.into_iter().find(|function| function.name() == name)
     }
 
     /// Number of significant bits in the result of `hash_bytes`.
@@ -101,8 +101,8 @@ mod tests {
 
     #[test]
     fn names_round_trip_and_hashes_match_reference() {
-        for family in HashFunction::ALL {
-            assert_eq!(HashFunction::from_name(family.name()), Some(family));
+        for function in HashFunction::ALL {
+            assert_eq!(HashFunction::from_name(function.name()), Some(function));
         }
         assert_eq!(HashFunction::from_name("sha1"), None);
         assert_eq!(HashFunction::Md5.hash_bytes(b""), 0xd41d_8cd9_8f00_b204);
@@ -111,6 +111,6 @@ mod tests {
         assert_eq!(HashFunction::Xxh64.hash_bytes(b""), 0xef46_db37_51d8_e999);
         assert_eq!(HashFunction::Fnv1a.hash_bytes(b"foobar"), 0x8594_4171_f739_67e8);
         assert_eq!(HashFunction::Murmur3.hash_bytes(b"hello, world"), 0x342f_ac62_3a5e_bc8e);
-        assert_eq!(HashFunction::Xxh3.hash_bytes(b"user:1"), super::super::position("user:1"));
+        assert_eq!(HashFunction::Xxh3.hash_bytes(b"user:1"), super::super::ring_position("user:1"));
     }
 }

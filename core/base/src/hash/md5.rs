@@ -9,7 +9,7 @@ pub fn md5(bytes: &[u8]) -> [u8; 16] {
 
 /// Token of Cassandra's `RandomPartitioner`: the absolute value of the signed digest.
 #[must_use]
-pub fn random_token(key: &[u8]) -> u128 {
+pub fn random_partitioner_token(key: &[u8]) -> u128 {
     i128::from_be_bytes(md5(key)).unsigned_abs()
 }
 
@@ -18,7 +18,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_digests_of_the_rfc_hold() {
+    fn matches_rfc_1321_vectors() {
         let digest = |text: &str| u128::from_be_bytes(md5(text.as_bytes()));
         assert_eq!(digest(""), 0xd41d_8cd9_8f00_b204_e980_0998_ecf8_427e);
         assert_eq!(digest("abc"), 0x9001_5098_3cd2_4fb0_d696_3f7d_28e1_7f72);
@@ -29,8 +29,14 @@ mod tests {
     }
 
     #[test]
-    fn a_random_token_has_no_sign() {
-        assert_eq!(random_token(b""), 58_332_598_431_525_814_501_020_785_164_969_033_090);
-        assert_eq!(random_token(b"test"), 12_707_736_894_140_473_154_801_792_860_916_528_374);
+    fn random_partitioner_token_is_absolute_value() {
+        assert_eq!(
+            random_partitioner_token(b""),
+            58_332_598_431_525_814_501_020_785_164_969_033_090
+        );
+        assert_eq!(
+            random_partitioner_token(b"test"),
+            12_707_736_894_140_473_154_801_792_860_916_528_374
+        );
     }
 }

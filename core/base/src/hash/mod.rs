@@ -15,7 +15,7 @@ mod xxhash;
 pub use crc::crc16;
 pub use fnv::{fnv1a_32, fnv1a_64};
 pub use function::HashFunction;
-pub use md5::{md5, random_token};
+pub use md5::{md5, random_partitioner_token};
 pub use murmur3::{TailMode, cassandra_token, murmur3};
 pub use siphash::{sip13, sip24};
 pub use stable::{Digest, Prehashed, StableHasher};
@@ -32,7 +32,7 @@ pub const fn mix(bits: u64) -> u64 {
 
 /// Position of a key on the 64-bit hash ring (XXH3).
 #[must_use]
-pub fn position(text: &str) -> u64 {
+pub fn ring_position(text: &str) -> u64 {
     twox_hash::XxHash3_64::oneshot(text.as_bytes())
 }
 

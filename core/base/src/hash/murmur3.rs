@@ -97,7 +97,7 @@ mod tests {
     use alloc::vec::Vec;
 
     #[test]
-    fn the_published_values_hold() {
+    fn matches_reference_vectors() {
         let hash = |text: &str, seed| murmur3(text.as_bytes(), seed, TailMode::Unsigned);
         assert_eq!(hash("", 0), (0, 0));
         assert_eq!(hash("hell", 0), (0x6299_4269_3e10_f867, 0x92db_0b82_baeb_5347));
@@ -110,16 +110,16 @@ mod tests {
     }
 
     #[test]
-    fn the_reference_verification_code_comes_out() {
+    fn matches_smhasher_verification_value() {
         // SMHasher hashes keys 0, 01, 0102… with seeds 256, 255… and then hashes the hashes.
-        let mut all = Vec::new();
+        let mut hashes = Vec::new();
         for len in 0..256_u64 {
             let key: Vec<u8> = (0..len).map(|byte| byte as u8).collect();
             let (h1, h2) = murmur3(&key, 256 - len, TailMode::Unsigned);
-            all.extend_from_slice(&h1.to_le_bytes());
-            all.extend_from_slice(&h2.to_le_bytes());
+            hashes.extend_from_slice(&h1.to_le_bytes());
+            hashes.extend_from_slice(&h2.to_le_bytes());
         }
-        assert_eq!(murmur3(&all, 0, TailMode::Unsigned).0 as u32, 0x6384_ba69);
+        assert_eq!(murmur3(&hashes, 0, TailMode::Unsigned).0 as u32, 0x6384_ba69);
     }
 
     #[test]

@@ -22,7 +22,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_published_values_hold_on_both_sides_of_a_word() {
+    fn matches_reference_vectors_around_block_boundary() {
         let key = (0x0706_0504_0302_0100, 0x0f0e_0d0c_0b0a_0908);
         let bytes: [u8; 16] = core::array::from_fn(|byte| byte as u8);
         let hashes = [
@@ -31,9 +31,9 @@ mod tests {
             (8, 0x93f5_f579_9a93_2462, 0x3690_9511_8d29_9a8e),
             (10, 0x7a5d_bbc5_94dd_b9f3, 0x79de_85ee_92ff_097f),
         ];
-        for (len, two_four, one_three) in hashes {
-            assert_eq!(sip24(key, &bytes[..len]), two_four, "{len} bytes");
-            assert_eq!(sip13(key, &bytes[..len]), one_three, "{len} bytes");
+        for (len, expected_sip24, expected_sip13) in hashes {
+            assert_eq!(sip24(key, &bytes[..len]), expected_sip24, "{len} bytes");
+            assert_eq!(sip13(key, &bytes[..len]), expected_sip13, "{len} bytes");
         }
     }
 }

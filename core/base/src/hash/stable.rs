@@ -40,10 +40,10 @@ pub struct Accumulator(u64);
 
 /// A folded multiply with the constants of wyhash.
 #[inline(always)]
-fn mix_word(sum: u64, word: u64) -> u64 {
-    let one = sum ^ (word ^ 0x2d35_8dcc_aa6c_78a5);
-    let (high, low) = mul_wide(one, 0x8bb8_4b93_962e_acc9 ^ word.rotate_left(32));
-    sum.rotate_left(23) ^ low ^ high
+fn mix_word(state: u64, word: u64) -> u64 {
+    let keyed = state ^ (word ^ 0x2d35_8dcc_aa6c_78a5);
+    let (high, low) = mul_wide(keyed, 0x8bb8_4b93_962e_acc9 ^ word.rotate_left(32));
+    state.rotate_left(23) ^ low ^ high
 }
 
 impl WordSink for Accumulator {
@@ -53,11 +53,11 @@ impl WordSink for Accumulator {
     }
 
     fn push_words(&mut self, mut words: &[[u8; 8]]) {
-        let mut sum = self.0;
+        let mut state = self.0;
         while let [word, rest @ ..] = words {
-            (sum, words) = (mix_word(sum, u64::from_le_bytes(*word)), rest);
+            (state, words) = (mix_word(state, u64::from_le_bytes(*word)), rest);
         }
-        self.0 = sum;
+        self.0 = state;
     }
 
     fn finalize(&self) -> u64 {
@@ -187,16 +187,19 @@ impl<T> Hash for Prehashed<T> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::position;
+    use super::super::ring_position;
     use super::*;
 
     #[test]
     fn prehashed_hashes_like_inner_value() {
         let value = (1_u8, "a name of some length", [7_i64, -7], Some(3_usize), ());
-        let sent = Prehashed::new(value);
-        assert_eq!(StableHasher::of(&sent), StableHasher::of(&value));
-        assert_eq!(StableHasher::of(&(9_u32, &sent, "b")), StableHasher::of(&(9_u32, value, "b")));
-        assert_eq!(sent.1, value.1);
+        let prehashed = Prehashed::new(value);
+        assert_eq!(StableHasher::of(&prehashed), StableHasher::of(&value));
+        assert_eq!(
+            StableHasher::of(&(9_u32, &prehashed, "b")),
+            StableHasher::of(&(9_u32, value, "b"))
+        );
+        assert_eq!(prehashed.1, value.1);
     }
 
     #[test]
@@ -210,17 +213,17 @@ mod tests {
     fn the_digest_is_pinned() {
         // Shared links and golden files depend on these values; they must never change.
         assert_eq!(StableHasher::of(&(1_u32, "n1", 7_u64)), 15_717_688_703_185_704_811);
-        assert_eq!(position("user:1"), 4_276_021_600_403_166_465);
+        assert_eq!(ring_position("user:1"), 4_276_021_600_403_166_465);
         assert_ne!(StableHasher::of("ab"), StableHasher::of("ba"));
         assert_ne!(StableHasher::of(&[0_u8; 3]), StableHasher::of(&[0_u8; 4]));
     }
 
     #[test]
-    fn sizes_and_discriminants_count_the_same_on_every_host() {
-        let mut wide = StableHasher::default();
-        5_usize.hash(&mut wide);
-        let mut fixed = StableHasher::default();
-        5_u64.hash(&mut fixed);
-        assert_eq!(wide.finish(), fixed.finish());
+    fn usize_hashes_like_u64() {
+        let mut from_usize = StableHasher::default();
+        5_usize.hash(&mut from_usize);
+        let mut from_u64 = StableHasher::default();
+        5_u64.hash(&mut from_u64);
+        assert_eq!(from_usize.finish(), from_u64.finish());
     }
 }

@@ -32,9 +32,10 @@ impl CountMin {
     pub fn with_error_bound(error: u32, probability: u32) -> Self {
         let width = E_MILLIONTHS.div_ceil(error.max(1));
         // Find the smallest depth with e^-depth <= δ. The scale of 10^12 limits rounding error.
-        let (mut depth, mut left) = (0, 1_000_000_000_000_u64);
-        while left > u64::from(probability.max(1)) * 1_000_000 {
-            left = left / 1_000_000 * INVERSE_E_MILLIONTHS + left % 1_000_000 * INVERSE_E_MILLIONTHS / 1_000_000;
+        let (mut depth, mut failure_bound) = (0, 1_000_000_000_000_u64);
+        while failure_bound > u64::from(probability.max(1)) * 1_000_000 {
+            failure_bound = failure_bound / 1_000_000 * INVERSE_E_MILLIONTHS
+                + failure_bound % 1_000_000 * INVERSE_E_MILLIONTHS / 1_000_000;
             depth += 1;
         }
         Self::new(width, depth)
@@ -78,24 +79,30 @@ mod tests {
     use crate::Rng;
 
     #[test]
-    fn a_count_is_never_low_and_seldom_far_too_high() {
+    fn never_underestimates_and_rarely_exceeds_error_bound() {
         let mut sketch = CountMin::with_error_bound(10_000, 50_000);
         assert_eq!(sketch.size(), (272, 3));
         let mut rng = Rng::derive(4, 1);
-        let mut truth = alloc::vec![0_u32; 3_000];
+        let mut exact_counts = alloc::vec![0_u32; 3_000];
         for _ in 0..30_000 {
             let key = rng.below(100) * rng.below(30);
-            truth[key as usize] += 1;
+            exact_counts[key as usize] += 1;
             sketch.add(mix(key), 1);
         }
-        let over = |key: usize| sketch.count(mix(key as u64)).checked_sub(truth[key]);
-        assert!((0..3_000).all(|key| over(key).is_some()), "an estimate is below the exact count");
-        let far = (0..3_000).filter(|&key| over(key).is_some_and(|over| over > 300)).count();
-        assert!(far <= 150, "{far}");
+        let overestimate =
+            |key: usize| sketch.count(mix(key as u64)).checked_sub(exact_counts[key]);
+        assert!(
+            (0..3_000).all(|key| overestimate(key).is_some()),
+            "an estimate is below the exact count"
+        );
+        let beyond_bound = (0..3_000)
+            .filter(|&key| overestimate(key).is_some_and(|overestimate| overestimate > 300))
+            .count();
+        assert!(beyond_bound <= 150, "{beyond_bound}");
     }
 
     #[test]
-    fn the_smallest_table_is_a_sum_and_a_full_cell_stays_full() {
+    fn dimensions_are_clamped_and_counters_saturate() {
         let mut sketch = CountMin::new(0, 0);
         sketch.add(1, 2);
         sketch.add(2, 3);

@@ -35,8 +35,8 @@ impl HyperLogLog {
         if self.precision != other.precision {
             return false;
         }
-        for (mine, theirs) in self.registers.iter_mut().zip(&other.registers) {
-            *mine = (*mine).max(*theirs);
+        for (own_rank, other_rank) in self.registers.iter_mut().zip(&other.registers) {
+            *own_rank = (*own_rank).max(*other_rank);
         }
         true
     }
@@ -48,8 +48,8 @@ impl HyperLogLog {
 
     /// Merges one register of another sketch of the same precision.
     pub fn merge_register(&mut self, register: usize, rank: u8) {
-        if let Some(mine) = self.registers.get_mut(register) {
-            *mine = rank.min(64).max(*mine);
+        if let Some(own_rank) = self.registers.get_mut(register) {
+            *own_rank = rank.min(64).max(*own_rank);
         }
     }
 
@@ -89,15 +89,15 @@ mod tests {
     use crate::hash::mix;
 
     #[test]
-    fn the_estimate_is_near_from_nothing_to_a_million() {
+    fn estimate_is_within_three_standard_errors() {
         let mut sketch = HyperLogLog::new(12);
         assert_eq!(sketch.count(), 0);
-        let mut seen = 0;
+        let mut inserted = 0;
         for count in [1_u64, 10, 100, 1_000, 10_000, 100_000, 1_000_000] {
-            while seen < count {
-                sketch.add(mix(seen));
-                sketch.add(mix(seen));
-                seen += 1;
+            while inserted < count {
+                sketch.add(mix(inserted));
+                sketch.add(mix(inserted));
+                inserted += 1;
             }
             let error = sketch.count().abs_diff(count);
             // Three times 1.04/√4096.
@@ -106,7 +106,7 @@ mod tests {
     }
 
     #[test]
-    fn a_merged_sketch_is_the_sketch_of_both() {
+    fn merge_equals_sketch_of_union() {
         let (mut all, mut odd, mut even) =
             (HyperLogLog::new(10), HyperLogLog::new(10), HyperLogLog::new(10));
         for key in 0..5_000 {
@@ -119,7 +119,7 @@ mod tests {
     }
 
     #[test]
-    fn extreme_hashes_and_precisions_stay_in_their_registers() {
+    fn extreme_hashes_and_precisions_stay_in_bounds() {
         for precision in [0, 4, 16, 99] {
             let mut sketch = HyperLogLog::new(precision);
             sketch.add(0);

@@ -38,7 +38,7 @@ impl CounterIndex {
         Self(alloc::vec![0; (counters * 4).next_power_of_two()])
     }
 
-    fn home(&self, hash: u64) -> usize {
+    fn ideal_slot(&self, hash: u64) -> usize {
         hash as usize & (self.0.len() - 1)
     }
 
@@ -48,10 +48,10 @@ impl CounterIndex {
 
     /// The slot holding `hash`, or the empty slot where it belongs.
     fn slot(&self, hash: u64, hashes: &[u64]) -> usize {
-        let (slots, last) = (&self.0[..], self.0.len() - 1);
-        let mut slot = hash as usize & last;
+        let (slots, mask) = (&self.0[..], self.0.len() - 1);
+        let mut slot = hash as usize & mask;
         while slots[slot] > 0 && hashes[slots[slot] as usize - 1] != hash {
-            slot = (slot + 1) & last;
+            slot = (slot + 1) & mask;
         }
         slot
     }
@@ -62,9 +62,9 @@ impl CounterIndex {
         let mut slot = self.next_slot(hole);
         self.0[hole] = 0;
         while self.0[slot] > 0 {
-            let home = self.home(hashes[self.0[slot] as usize - 1]);
+            let ideal_slot = self.ideal_slot(hashes[self.0[slot] as usize - 1]);
             let distance = |from: usize| slot.wrapping_sub(from) & (self.0.len() - 1);
-            if distance(home) >= distance(hole) {
+            if distance(ideal_slot) >= distance(hole) {
                 self.0.swap(hole, slot);
                 hole = slot;
             }
@@ -138,35 +138,35 @@ impl SpaceSaving {
         all
     }
 
-    fn sift_up(&mut self, mut at: usize) {
-        while at > 0 && self.heap[at].0 < self.heap[(at - 1) / 2].0 {
-            let parent = (at - 1) / 2;
-            self.heap.swap(at, parent);
-            self.heap_positions[self.heap[at].1 as usize] = at as u32;
+    fn sift_up(&mut self, mut node: usize) {
+        while node > 0 && self.heap[node].0 < self.heap[(node - 1) / 2].0 {
+            let parent = (node - 1) / 2;
+            self.heap.swap(node, parent);
+            self.heap_positions[self.heap[node].1 as usize] = node as u32;
             self.heap_positions[self.heap[parent].1 as usize] = parent as u32;
-            at = parent;
+            node = parent;
         }
     }
 
-    fn sift_down(&mut self, mut at: usize, entry: (u64, u32)) {
+    fn sift_down(&mut self, mut node: usize, entry: (u64, u32)) {
         let (heap, positions) = (&mut self.heap[..], &mut self.heap_positions[..]);
         loop {
-            let mut least = 2 * at + 1;
-            if least >= heap.len() {
+            let mut smaller_child = 2 * node + 1;
+            if smaller_child >= heap.len() {
                 break;
             }
-            if least + 1 < heap.len() && heap[least + 1].0 < heap[least].0 {
-                least += 1;
+            if smaller_child + 1 < heap.len() && heap[smaller_child + 1].0 < heap[smaller_child].0 {
+                smaller_child += 1;
             }
-            if entry.0 <= heap[least].0 {
+            if entry.0 <= heap[smaller_child].0 {
                 break;
             }
-            heap[at] = heap[least];
-            positions[heap[at].1 as usize] = at as u32;
-            at = least;
+            heap[node] = heap[smaller_child];
+            positions[heap[node].1 as usize] = node as u32;
+            node = smaller_child;
         }
-        heap[at] = entry;
-        positions[entry.1 as usize] = at as u32;
+        heap[node] = entry;
+        positions[entry.1 as usize] = node as u32;
     }
 }
 
@@ -174,48 +174,48 @@ impl SpaceSaving {
 mod tests {
     use super::*;
     use crate::Rng;
-    use crate::hash::position;
+    use crate::hash::ring_position;
     use alloc::collections::BTreeMap;
     use alloc::format;
 
     #[test]
-    fn counts_are_never_low_and_no_heavy_key_is_missing() {
+    fn never_underestimates_and_tracks_all_heavy_hitters() {
         let mut rng = Rng::derive(3, 1);
         let mut sketch = SpaceSaving::new(50);
-        let mut truth: BTreeMap<u64, u64> = BTreeMap::new();
+        let mut exact_counts: BTreeMap<u64, u64> = BTreeMap::new();
         for _ in 0..20_000 {
             // The product of two numbers is skewed: small ones are frequent.
             let key = rng.below(100) * rng.below(30);
-            *truth.entry(key).or_default() += 1;
+            *exact_counts.entry(key).or_default() += 1;
             let text = format!("{key}");
-            sketch.add(position(&text), &text, 1);
+            sketch.add(ring_position(&text), &text, 1);
         }
         assert_eq!(sketch.total(), 20_000);
         assert_eq!(sketch.counters.iter().map(|c| c.count).sum::<u64>(), 20_000);
-        for heavy in sketch.top(50) {
-            let real = truth[&heavy.key.parse::<u64>().unwrap()];
+        for hitter in sketch.top(50) {
+            let exact = exact_counts[&hitter.key.parse::<u64>().unwrap()];
             assert!(
-                heavy.count - heavy.max_error <= real && real <= heavy.count,
-                "{heavy:?} {real}"
+                hitter.count - hitter.max_error <= exact && exact <= hitter.count,
+                "{hitter:?} {exact}"
             );
-            assert!(heavy.max_error <= 20_000 / 50);
+            assert!(hitter.max_error <= 20_000 / 50);
         }
-        for (key, count) in truth.iter().filter(|(_, count)| **count > 20_000 / 50) {
+        for (key, count) in exact_counts.iter().filter(|(_, count)| **count > 20_000 / 50) {
             let text = format!("{key}");
             assert!(sketch.top(50).iter().any(|h| *h.key == *text), "{key}, {count} times");
         }
     }
 
     #[test]
-    fn few_keys_are_counted_exactly_and_one_counter_works() {
+    fn eviction_inherits_count_and_counts_are_exact_below_capacity() {
         let mut sketch = SpaceSaving::new(0);
         for key in ["a", "b", "b"] {
-            sketch.add(position(key), key, 1);
+            sketch.add(ring_position(key), key, 1);
         }
         assert_eq!(sketch.top(9), [&HeavyHitter { key: "b".into(), count: 3, max_error: 1 }]);
         let mut sketch = SpaceSaving::new(8);
         for key in ["a", "b", "b", "c", "b"] {
-            sketch.add(position(key), key, 2);
+            sketch.add(ring_position(key), key, 2);
         }
         let top: Vec<_> = sketch.top(2).iter().map(|h| (&*h.key, h.count, h.max_error)).collect();
         assert_eq!(top, [("b", 6, 0), ("a", 2, 0)]);

@@ -55,7 +55,7 @@ pub fn isolate_rtl(sentence: String) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::text::lines;
+    use crate::text::tokenize;
 
     #[test]
     fn isolates_rtl_runs() {
@@ -70,7 +70,7 @@ mod tests {
 
     #[test]
     fn finds_bidi_controls() {
-        let found = |text: &str| lines(text).iter().find_map(find_bidi_control);
+        let found = |text: &str| tokenize(text).iter().find_map(find_bidi_control);
         assert_eq!(found("title  a\u{202e}b"), Some('\u{202e}'));
         assert_eq!(found("at 1s caption \"a\u{2067}b\""), Some('\u{2067}'));
         assert_eq!(found("title  שלום\nload these \"مرحبا\""), None);

@@ -25,18 +25,20 @@ struct CellReader {
 
 impl CellReader {
     /// Picks the most frequent delimiter in the first row of `prefix`, the start of the input.
-    fn new(first: &[u8]) -> Self {
+    fn new(prefix: &[u8]) -> Self {
         let (mut counts, mut quoted) = ([0_u32; DELIMITERS.len()], false);
-        for byte in first {
+        for byte in prefix {
             quoted ^= *byte == b'"';
             if *byte == b'\n' && !quoted {
                 break;
             }
-            if let Some(at) = DELIMITERS.iter().position(|delimiter| delimiter == byte && !quoted) {
-                counts[at] += 1;
+            if let Some(index) =
+                DELIMITERS.iter().position(|delimiter| delimiter == byte && !quoted)
+            {
+                counts[index] += 1;
             }
         }
-        let best = (0..DELIMITERS.len()).max_by_key(|at| counts[*at]).unwrap_or(0);
+        let best = (0..DELIMITERS.len()).max_by_key(|index| counts[*index]).unwrap_or(0);
         let reader = ReaderBuilder::new().delimiter(DELIMITERS[best]).build();
         Self { reader, text: vec![0; INITIAL_CAPACITY], length: 0, quoted: None, complete: false }
     }
@@ -53,10 +55,10 @@ impl CellReader {
                 self.quoted = first.map(|byte| *byte == b'"');
             }
             let buffer = &mut self.text[self.length..];
-            let (found, read, written) = self.reader.read_field(chunk, buffer);
+            let (result, read, written) = self.reader.read_field(chunk, buffer);
             *chunk = &chunk[read..];
             self.length += written;
-            match found {
+            match result {
                 ReadFieldResult::InputEmpty => {}
                 ReadFieldResult::End => break,
                 ReadFieldResult::OutputFull => self.text.resize(self.text.len() * 2, 0),
@@ -75,9 +77,9 @@ impl CellReader {
         if self.quoted == Some(true) { text } else { text.trim_ascii() }
     }
 
-    fn first_row(mut self, mut first: &[u8]) -> Vec<Vec<u8>> {
+    fn first_row(mut self, mut prefix: &[u8]) -> Vec<Vec<u8>> {
         let mut row = Vec::new();
-        while let Some(ends_row) = self.next(&mut first, true) {
+        while let Some(ends_row) = self.next(&mut prefix, true) {
             row.push(self.cell().to_vec());
             if ends_row {
                 break;
@@ -97,8 +99,8 @@ pub struct RowReader {
 impl RowReader {
     /// `prefix` is the start of the input, used to detect the delimiter.
     #[must_use]
-    pub fn new(first: &[u8]) -> Self {
-        Self { cells: CellReader::new(first), row: Vec::new(), complete: false }
+    pub fn new(prefix: &[u8]) -> Self {
+        Self { cells: CellReader::new(prefix), row: Vec::new(), complete: false }
     }
 
     /// The next row, or `None` if the chunk is exhausted. The last chunk may be empty.
@@ -129,8 +131,8 @@ pub struct ColumnReader {
     /// Header to look for; cleared after the first row.
     name: Option<String>,
     /// Zero-based column index of the next cell.
-    at: usize,
-    rows: usize,
+    current_column: usize,
+    completed_rows: usize,
     first_multiline_row: Option<usize>,
 }
 
@@ -138,16 +140,16 @@ impl ColumnReader {
     /// Selects a column by one-based number or by name; the latter skips the header row. `prefix`
     /// is the start of the input, used to detect the delimiter.
     #[must_use]
-    pub fn new(first: &[u8], column: &str) -> Self {
+    pub fn new(prefix: &[u8], column: &str) -> Self {
         let number = column.parse::<usize>().ok();
         let target = number.map_or(usize::MAX, |number| number.saturating_sub(1));
         let name = number.is_none().then(|| String::from(column));
         Self {
-            cells: CellReader::new(first),
+            cells: CellReader::new(prefix),
             target,
             name,
-            at: 0,
-            rows: 0,
+            current_column: 0,
+            completed_rows: 0,
             first_multiline_row: None,
         }
     }
@@ -156,20 +158,20 @@ impl ColumnReader {
     pub fn next(&mut self, chunk: &mut &[u8], is_last: bool) -> Option<&[u8]> {
         loop {
             let ends_row = self.cells.next(chunk, is_last)?;
-            let at = self.at;
+            let current_column = self.current_column;
             if self.first_multiline_row.is_none() && self.cells.cell().contains(&b'\n') {
-                self.first_multiline_row = Some(self.rows + 1);
+                self.first_multiline_row = Some(self.completed_rows + 1);
             }
-            self.rows += usize::from(ends_row);
-            self.at = if ends_row { 0 } else { at + 1 };
+            self.completed_rows += usize::from(ends_row);
+            self.current_column = if ends_row { 0 } else { current_column + 1 };
             if let Some(name) = &self.name {
                 if self.target == usize::MAX && self.cells.cell() == name.as_bytes() {
-                    self.target = at;
+                    self.target = current_column;
                 }
                 if ends_row {
                     self.name = None;
                 }
-            } else if at == self.target && !self.cells.cell().is_empty() {
+            } else if current_column == self.target && !self.cells.cell().is_empty() {
                 break;
             }
         }
@@ -178,7 +180,7 @@ impl ColumnReader {
 
     /// Resets the column position after the caller skipped the rest of a row.
     pub fn begin_row(&mut self) {
-        self.at = 0;
+        self.current_column = 0;
     }
 
     /// One-based number of the first row with a multi-line cell, which suggests a stray quote.
@@ -202,8 +204,8 @@ pub fn column_of<'b>(table: &'b [u8], column: &str) -> impl Iterator<Item = Vec<
 
 /// The first row, given a prefix of the input.
 #[must_use]
-pub fn headers(first: &[u8]) -> Vec<String> {
-    let row = CellReader::new(first).first_row(first);
+pub fn headers(prefix: &[u8]) -> Vec<String> {
+    let row = CellReader::new(prefix).first_row(prefix);
     row.iter().map(|cell| String::from_utf8_lossy(cell).into_owned()).collect()
 }
 
@@ -267,8 +269,8 @@ mod tests {
     #[test]
     fn column_ignores_chunk_boundaries() {
         // Start at 3: the byte order mark must not be split across chunks.
-        for at in 3..=TABLE.len() {
-            let (first, second) = TABLE.as_bytes().split_at(at);
+        for boundary in 3..=TABLE.len() {
+            let (first, second) = TABLE.as_bytes().split_at(boundary);
             let (mut column, mut found) =
                 (ColumnReader::new(TABLE.as_bytes(), "user id"), Vec::new());
             for (mut chunk, is_last) in [(first, false), (second, true)] {
@@ -276,14 +278,14 @@ mod tests {
                     found.push(cell.to_vec());
                 }
             }
-            assert_eq!(found, [&b"ann"[..], b"bob; \"the\r\n2nd\" "], "{at}");
+            assert_eq!(found, [&b"ann"[..], b"bob; \"the\r\n2nd\" "], "{boundary}");
         }
     }
 
     #[test]
     fn rows_ignore_chunk_boundaries() {
-        for at in 3..=TABLE.len() {
-            let (first, second) = TABLE.as_bytes().split_at(at);
+        for boundary in 3..=TABLE.len() {
+            let (first, second) = TABLE.as_bytes().split_at(boundary);
             let (mut rows, mut found) = (RowReader::new(TABLE.as_bytes()), Vec::new());
             for (mut chunk, is_last) in [(first, false), (second, true)] {
                 while let Some(row) = rows.next(&mut chunk, is_last) {
@@ -291,12 +293,12 @@ mod tests {
                 }
             }
             let cities = [&b"city"[..], b"Oslo", b"Rome", b"Bonn"];
-            assert_eq!(found, cities.map(|city| (3, city.to_vec())), "{at}");
+            assert_eq!(found, cities.map(|city| (3, city.to_vec())), "{boundary}");
         }
     }
 
     #[test]
-    fn headings_are_the_first_row() {
+    fn headers_are_the_first_row() {
         assert_eq!(headers(TABLE.as_bytes()), ["id", "user id", "city"]);
         assert_eq!(headers(b"\"user, id\",city\n"), ["user, id", "city"]);
         assert_eq!(headers(b"ann\nbob"), ["ann"]);

@@ -10,7 +10,7 @@ pub fn nearest<'w>(word: &str, candidates: impl Iterator<Item = &'w str>) -> Opt
     let word_len = length(word);
     // Exclusive bound on the distance.
     let mut limit = 2 + word.chars().count() / 3;
-    let mut found = None;
+    let mut best = None;
     for candidate in candidates {
         // The length difference is a lower bound on the distance.
         if length(candidate).abs_diff(word_len) >= limit {
@@ -18,19 +18,19 @@ pub fn nearest<'w>(word: &str, candidates: impl Iterator<Item = &'w str>) -> Opt
         }
         let distance = edit_distance(word, candidate);
         if distance < limit {
-            (limit, found) = (distance, Some(candidate));
+            (limit, best) = (distance, Some(candidate));
         }
     }
-    found
+    best
 }
 
 const MAX_COMPARED_CHARS: usize = 24;
 
 /// Optimal string alignment (restricted Damerau-Levenshtein) distance, ignoring ASCII case.
-fn edit_distance(one: &str, two: &str) -> usize {
+fn edit_distance(left: &str, right: &str) -> usize {
     let mut a = ['\0'; MAX_COMPARED_CHARS];
     let mut b = ['\0'; MAX_COMPARED_CHARS];
-    let take = |text: &str, into: &mut [char; MAX_COMPARED_CHARS]| {
+    let copy_lowercase = |text: &str, into: &mut [char; MAX_COMPARED_CHARS]| {
         let mut len = 0;
         for (slot, ch) in into.iter_mut().zip(text.chars()) {
             *slot = ch.to_ascii_lowercase();
@@ -38,21 +38,22 @@ fn edit_distance(one: &str, two: &str) -> usize {
         }
         len
     };
-    let (m, n) = (take(one, &mut a), take(two, &mut b));
-    let mut rows = [[0; MAX_COMPARED_CHARS + 1]; MAX_COMPARED_CHARS + 1];
+    let (m, n) = (copy_lowercase(left, &mut a), copy_lowercase(right, &mut b));
+    let mut distances = [[0; MAX_COMPARED_CHARS + 1]; MAX_COMPARED_CHARS + 1];
     for i in 0..=m {
         for j in 0..=n {
-            rows[i][j] = if i == 0 || j == 0 {
+            distances[i][j] = if i == 0 || j == 0 {
                 i + j
             } else {
-                let change = rows[i - 1][j - 1] + usize::from(a[i - 1] != b[j - 1]);
-                let mut least = change.min(rows[i - 1][j] + 1).min(rows[i][j - 1] + 1);
+                let substitution = distances[i - 1][j - 1] + usize::from(a[i - 1] != b[j - 1]);
+                let mut min_cost =
+                    substitution.min(distances[i - 1][j] + 1).min(distances[i][j - 1] + 1);
                 if i > 1 && j > 1 && a[i - 1] == b[j - 2] && a[i - 2] == b[j - 1] {
-                    least = least.min(rows[i - 2][j - 2] + 1);
+                    min_cost = min_cost.min(distances[i - 2][j - 2] + 1);
                 }
-                least
+                min_cost
             };
         }
     }
-    rows[m][n]
+    distances[m][n]
 }

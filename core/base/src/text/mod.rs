@@ -10,10 +10,10 @@ mod reference;
 pub mod token;
 
 pub use keyword::{KeywordDoc, nearest};
-pub use quantity::{Quantity, Unit, quantity};
-pub use reader::{ErrorReported, ParseResult, Reader, range};
+pub use quantity::{Quantity, Unit, parse_quantity};
+pub use reader::{ErrorReported, ParseResult, Reader, parse_range};
 pub use reference::{ReferenceEntry, ReferenceSection};
-pub use token::{Line, Token, TokenKind, lines, quote_if_needed, quoted};
+pub use token::{Line, Token, TokenKind, quote_if_needed, quoted, tokenize};
 
 use alloc::string::String;
 

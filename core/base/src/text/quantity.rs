@@ -2,10 +2,10 @@
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Unit {
-    Plain,
+    Unitless,
     Time,
     /// A fraction, such as `5%`.
-    Share,
+    Fraction,
     Bytes,
     ByteRate,
     /// Events per second.
@@ -21,13 +21,13 @@ pub struct Quantity {
 
 /// Suffix, scale in millionths, and dimension.
 const UNITS: [(&str, i64, Unit); 17] = [
-    ("", 1_000_000, Unit::Plain),
+    ("", 1_000_000, Unit::Unitless),
     ("us", 1, Unit::Time),
     ("ms", 1_000, Unit::Time),
     ("s", 1_000_000, Unit::Time),
     ("min", 60_000_000, Unit::Time),
-    ("%", 10_000, Unit::Share),
-    ("ppm", 1, Unit::Share),
+    ("%", 10_000, Unit::Fraction),
+    ("ppm", 1, Unit::Fraction),
     ("B", 1_000_000, Unit::Bytes),
     ("kB", 1_000_000_000, Unit::Bytes),
     ("MB", 1_000_000_000_000, Unit::Bytes),
@@ -37,7 +37,7 @@ const UNITS: [(&str, i64, Unit); 17] = [
     ("MB/s", 1_000_000_000_000, Unit::ByteRate),
     ("GB/s", 1_000_000_000_000_000, Unit::ByteRate),
     ("/s", 1_000_000, Unit::Rate),
-    ("k", 1_000_000_000, Unit::Plain),
+    ("k", 1_000_000_000, Unit::Unitless),
 ];
 
 #[must_use]
@@ -59,13 +59,13 @@ pub fn unknown_unit_hint(word: &str) -> Option<&'static str> {
 
 /// Parses a quantity; `None` if malformed or out of range.
 #[must_use]
-pub fn quantity(word: &str) -> Option<Quantity> {
+pub fn parse_quantity(word: &str) -> Option<Quantity> {
     let (negative, word) = match word.strip_prefix('-') {
         Some(rest) => (true, rest),
         None => (false, word.strip_prefix('+').unwrap_or(word)),
     };
-    let digits = word.find(|c: char| !c.is_ascii_digit() && c != '.' && c != '_');
-    let (number, unit) = word.split_at(digits.unwrap_or(word.len()));
+    let suffix_start = word.find(|c: char| !c.is_ascii_digit() && c != '.' && c != '_');
+    let (number, unit) = word.split_at(suffix_start.unwrap_or(word.len()));
     let (_, scale, unit) = UNITS.iter().find(|(name, _, _)| *name == unit)?;
     let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
     if !number.starts_with(|c: char| c.is_ascii_digit()) || fraction.contains(['.', '_']) {
@@ -89,23 +89,23 @@ mod tests {
     use super::*;
 
     #[test]
-    fn quantities_read_in_millionths_of_their_unit() {
+    fn parses_to_millionths_of_base_unit() {
         for (word, millionths, unit) in [
             ("150ms", 150_000, Unit::Time),
             ("1.5s", 1_500_000, Unit::Time),
             ("0.000001s", 1, Unit::Time),
-            ("5%", 50_000, Unit::Share),
-            ("200ppm", 200, Unit::Share),
+            ("5%", 50_000, Unit::Fraction),
+            ("200ppm", 200, Unit::Fraction),
             ("20MB/s", 20_000_000_000_000, Unit::ByteRate),
-            ("100_000", 100_000_000_000, Unit::Plain),
-            ("-20%", -200_000, Unit::Share),
+            ("100_000", 100_000_000_000, Unit::Unitless),
+            ("-20%", -200_000, Unit::Fraction),
             ("200/s", 200_000_000, Unit::Rate),
         ] {
-            assert_eq!(quantity(word), Some(Quantity { millionths, unit }), "{word}");
+            assert_eq!(parse_quantity(word), Some(Quantity { millionths, unit }), "{word}");
         }
         for word in ["", "ms", "1.2.3", "x1", "99999999999999999999", "9999999999GB", "1e5", "--1"]
         {
-            assert_eq!(quantity(word), None, "{word}");
+            assert_eq!(parse_quantity(word), None, "{word}");
         }
     }
 

@@ -2,7 +2,7 @@
 
 use super::Diagnostic;
 use super::keyword::{KeywordDoc, nearest};
-use super::quantity::{Quantity, Unit, is_unit, quantity, unknown_unit_hint};
+use super::quantity::{Quantity, Unit, is_unit, parse_quantity, unknown_unit_hint};
 use super::token::{Line, Token, TokenKind};
 use crate::{DelayDistribution, Duration};
 use alloc::format;
@@ -74,7 +74,7 @@ impl<'l, 't> Reader<'l, 't> {
     /// Consumes the next token if it is unquoted and equals `raw`.
     pub fn accept(&mut self, raw: &str) -> bool {
         let found =
-            self.peek().is_some_and(|token| token.raw == raw && token.kind != TokenKind::Text);
+            self.peek().is_some_and(|token| token.raw == raw && token.kind != TokenKind::Quoted);
         self.position += usize::from(found);
         found
     }
@@ -82,7 +82,7 @@ impl<'l, 't> Reader<'l, 't> {
     /// Byte range of the last token read, or of the statement if none was.
     #[must_use]
     pub fn span(&self) -> (u32, u32) {
-        match self.position.checked_sub(1).and_then(|at| self.line.tokens.get(at)) {
+        match self.position.checked_sub(1).and_then(|index| self.line.tokens.get(index)) {
             Some(token) => (token.start, token.end()),
             None => self.statement_span(),
         }
@@ -130,7 +130,7 @@ impl<'l, 't> Reader<'l, 't> {
     pub fn expected<T>(&mut self, expected: &str) -> ParseResult<T> {
         match self.position.checked_sub(1).and_then(|index| self.line.tokens.get(index)) {
             Some(token) => self.fail(format!("expected {expected}, found `{}`", token.raw)),
-            None => self.missing(expected),
+            None => self.fail_at_end_of_line(expected),
         }
     }
 
@@ -138,7 +138,7 @@ impl<'l, 't> Reader<'l, 't> {
     pub fn expected_next<T>(&mut self, expected: &str) -> ParseResult<T> {
         match self.next_token() {
             Some(_) => self.expected(expected),
-            None => self.missing(expected),
+            None => self.fail_at_end_of_line(expected),
         }
     }
 
@@ -155,12 +155,9 @@ impl<'l, 't> Reader<'l, 't> {
                 format!("unknown {kind} `{}`; did you mean `{word}`?", token.raw)
             }
             None => {
-                let examples: Vec<&str> = keywords.iter().map(|(word, _)| *word).take(MAX_LISTED_KEYWORDS).collect();
-                format!(
-                    "unknown {kind} `{}`; expected one of: {}",
-                    token.raw,
-                    examples.join(", ")
-                )
+                let examples: Vec<&str> =
+                    keywords.iter().map(|(word, _)| *word).take(MAX_LISTED_KEYWORDS).collect();
+                format!("unknown {kind} `{}`; expected one of: {}", token.raw, examples.join(", "))
             }
         };
         self.error_at((token.start, token.end()), message, suggestion);
@@ -198,24 +195,27 @@ impl<'l, 't> Reader<'l, 't> {
             self.position += 1;
             return Ok(token.raw);
         }
-        let number = next.is_none_or(|token| {
-            token.raw == "none" || quantity(token.raw.trim_end_matches('x')).is_some()
+        let at_value_or_end = next.is_none_or(|token| {
+            token.raw == "none" || parse_quantity(token.raw.trim_end_matches('x')).is_some()
         });
-        let before = self.position.checked_sub(1).and_then(|at| self.line.tokens.get(at)).copied();
-        let misspelt = before.filter(|token| {
-            number
+        let previous =
+            self.position.checked_sub(1).and_then(|index| self.line.tokens.get(index)).copied();
+        let misspelled_keyword = previous.filter(|token| {
+            at_value_or_end
                 && token.kind == TokenKind::Word
                 && !token.raw.ends_with(|c: char| c.is_ascii_digit())
                 && (self.last_names.end == self.position && self.last_names.len() > 1
                     || nearest(token.raw, keywords.iter().copied()).is_some())
         });
-        match (misspelt, next) {
+        match (misspelled_keyword, next) {
             (Some(token), _) => self.fail_not_one_of(token.raw, keywords),
             (None, Some(token)) => {
                 self.position += 1;
                 self.fail_not_one_of(token.raw, keywords)
             }
-            (None, None) => self.missing(&format!("one of `{}`", keywords.join("`, `"))),
+            (None, None) => {
+                self.fail_at_end_of_line(&format!("one of `{}`", keywords.join("`, `")))
+            }
         }
     }
 
@@ -223,7 +223,7 @@ impl<'l, 't> Reader<'l, 't> {
         match self.next_token() {
             Some(token) if token.kind == TokenKind::Word => Ok(token.raw),
             Some(_) => self.expected(expected),
-            None => self.missing(expected),
+            None => self.fail_at_end_of_line(expected),
         }
     }
 
@@ -232,11 +232,11 @@ impl<'l, 't> Reader<'l, 't> {
         match self.next_token() {
             Some(token) if token.kind != TokenKind::Punct => Ok(token.unquoted()),
             Some(_) => self.expected(expected),
-            None => self.missing(expected),
+            None => self.fail_at_end_of_line(expected),
         }
     }
 
-    fn missing<T>(&mut self, expected: &str) -> ParseResult<T> {
+    fn fail_at_end_of_line<T>(&mut self, expected: &str) -> ParseResult<T> {
         let (_, end) = self.statement_span();
         let start = self.line.tokens.last().map_or(self.line.start, |token| token.start);
         self.error_at((start, end), format!("expected {expected}, found end of line"), None);
@@ -248,14 +248,14 @@ impl<'l, 't> Reader<'l, 't> {
         let word = self.word(expected)?;
         let unit_token =
             self.peek().filter(|token| token.kind == TokenKind::Word && is_unit(token.raw));
-        let read = match unit_token {
+        let parsed = match unit_token {
             Some(unit) if word.ends_with(|c: char| c.is_ascii_digit()) => {
                 self.position += 1;
-                quantity(&format!("{word}{}", unit.raw))
+                parse_quantity(&format!("{word}{}", unit.raw))
             }
-            _ => quantity(word),
+            _ => parse_quantity(word),
         };
-        match read {
+        match parsed {
             Some(quantity) => Ok(quantity),
             None => {
                 // Detect swapped tokens, such as `nodes 5` for `5 nodes`.
@@ -289,7 +289,7 @@ impl<'l, 't> Reader<'l, 't> {
 
     /// Reads a fraction of at most 100%, in millionths.
     pub fn fraction(&mut self, expected: &str) -> ParseResult<u32> {
-        match self.amount(&format!("{expected} such as `5%`"), Unit::Share)? {
+        match self.amount(&format!("{expected} such as `5%`"), Unit::Fraction)? {
             fraction @ 0..=1_000_000 => Ok(fraction as u32),
             _ => self.expected(&format!("{expected} from 0% to 100%")),
         }
@@ -297,7 +297,7 @@ impl<'l, 't> Reader<'l, 't> {
 
     /// Reads an integer in `low..=high`.
     pub fn count(&mut self, expected: &str, low: u64, high: u64) -> ParseResult<u64> {
-        let millionths = self.amount(expected, Unit::Plain)?;
+        let millionths = self.amount(expected, Unit::Unitless)?;
         let count = millionths / 1_000_000;
         if !millionths.is_multiple_of(1_000_000) || !(low..=high).contains(&count) {
             return self.expected(&format!("{expected} from {low} to {high}"));
@@ -308,9 +308,9 @@ impl<'l, 't> Reader<'l, 't> {
     /// Reads a size of at most `high` bytes.
     pub fn bytes(&mut self, expected: &str, high: u64) -> ParseResult<u64> {
         let quantity = self.quantity(expected)?;
-        let fits = matches!(quantity.unit, Unit::Bytes | Unit::Plain);
+        let is_size = matches!(quantity.unit, Unit::Bytes | Unit::Unitless);
         match u64::try_from(quantity.millionths / 1_000_000) {
-            Ok(bytes) if fits && bytes <= high => Ok(bytes),
+            Ok(bytes) if is_size && bytes <= high => Ok(bytes),
             _ => self.expected(&format!("{expected} such as `1kB` (at most {high} bytes)")),
         }
     }
@@ -329,28 +329,28 @@ impl<'l, 't> Reader<'l, 't> {
             "normal" => {
                 self.position += 1;
                 let mean = self.duration("a mean")?;
-                let deviation = self.duration("a standard deviation")?;
-                Ok(DelayDistribution::Normal { mean, deviation })
+                let std_dev = self.duration("a standard deviation")?;
+                Ok(DelayDistribution::Normal { mean, std_dev })
             }
             "longtail" => {
                 self.position += 1;
                 let median = self.duration("a median")?;
                 self.accept("p99");
                 let p99 = self.duration("a 99th percentile")?;
-                Ok(DelayDistribution::Longtail { median, p99 })
+                Ok(DelayDistribution::LogNormal { median, p99 })
             }
             "uniform" => {
                 self.position += 1;
                 self.distribution(expected)
             }
-            ahead if ahead.contains("..") => {
+            text if text.contains("..") => {
                 let word = self.word(expected)?;
-                match range(word) {
+                match parse_range(word) {
                     Some((low, high)) if low.unit == Unit::Time && low.millionths >= 0 => {
-                        Ok(DelayDistribution::Uniform(
-                            Duration(low.millionths as u64),
-                            Duration(high.millionths as u64),
-                        ))
+                        Ok(DelayDistribution::Uniform {
+                            low: Duration(low.millionths as u64),
+                            high: Duration(high.millionths as u64),
+                        })
                     }
                     _ => self.expected(&format!("{expected} such as `1ms..3ms`")),
                 }
@@ -362,15 +362,18 @@ impl<'l, 't> Reader<'l, 't> {
     /// Reads a non-empty list of names.
     pub fn names(&mut self, expected: &str) -> ParseResult<Vec<String>> {
         let mut names = Vec::new();
-        let number = |token: Token<'_>| quantity(token.raw.trim_end_matches('x')).is_some();
+        let is_number =
+            |token: Token<'_>| parse_quantity(token.raw.trim_end_matches('x')).is_some();
         while let Some(token) = self.peek() {
             // `slow` is a valid group name, and a keyword only before a factor.
-            let is_factor = |token: Token<'_>| number(token) || token.raw == "none";
-            let slow = || token.raw == "slow" && self.peek_second().is_some_and(is_factor);
-            let stops = token.kind != TokenKind::Word
-                || number(token)
-                || (NAME_TERMINATORS.contains(&token.raw) || slow()) && !names.is_empty();
-            if stops {
+            let is_factor = |token: Token<'_>| is_number(token) || token.raw == "none";
+            let is_slow_keyword =
+                || token.raw == "slow" && self.peek_second().is_some_and(is_factor);
+            let ends_list = token.kind != TokenKind::Word
+                || is_number(token)
+                || (NAME_TERMINATORS.contains(&token.raw) || is_slow_keyword())
+                    && !names.is_empty();
+            if ends_list {
                 break;
             }
             self.position += 1;
@@ -422,13 +425,13 @@ const NAME_TERMINATORS: [&str; 26] = [
 
 /// Parses `low..high`. A unitless lower bound inherits the unit of the upper bound.
 #[must_use]
-pub fn range(word: &str) -> Option<(Quantity, Quantity)> {
+pub fn parse_range(word: &str) -> Option<(Quantity, Quantity)> {
     let (low, high) = word.split_once("..")?;
-    let high_quantity = quantity(high)?;
-    let mut low_quantity = quantity(low)?;
-    if low_quantity.unit == Unit::Plain && high_quantity.unit != Unit::Plain {
+    let high_quantity = parse_quantity(high)?;
+    let mut low_quantity = parse_quantity(low)?;
+    if low_quantity.unit == Unit::Unitless && high_quantity.unit != Unit::Unitless {
         let unit = high.trim_start_matches(|c: char| c.is_ascii_digit() || ".-_".contains(c));
-        low_quantity = quantity(&format!("{low}{unit}"))?;
+        low_quantity = parse_quantity(&format!("{low}{unit}"))?;
     }
     (low_quantity.unit == high_quantity.unit && low_quantity.millionths <= high_quantity.millionths)
         .then_some((low_quantity, high_quantity))

@@ -15,7 +15,7 @@ pub struct ReferenceEntry {
     pub keyword: &'static str,
     pub description: &'static str,
     /// An example statement.
-    pub line: String,
+    pub example: String,
 }
 
 impl ReferenceSection {
@@ -31,12 +31,12 @@ impl ReferenceSection {
     pub fn new(
         title: &'static str,
         keywords: &[KeywordDoc],
-        line: impl Fn(KeywordDoc) -> String,
+        build_example: impl Fn(KeywordDoc) -> String,
     ) -> Self {
         let to_entry = |entry: &KeywordDoc| ReferenceEntry {
             keyword: entry.0,
             description: entry.1,
-            line: line(*entry),
+            example: build_example(*entry),
         };
         Self { title, entries: keywords.iter().map(to_entry).collect() }
     }

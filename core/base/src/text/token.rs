@@ -8,7 +8,7 @@ pub enum TokenKind {
     /// A word, a name, a number with its unit.
     Word,
     /// A quoted string.
-    Text,
+    Quoted,
     /// `,` `:` `|` `->` or a comparison.
     Punct,
 }
@@ -32,7 +32,7 @@ impl<'t> Token<'t> {
     #[must_use]
     pub fn unquoted(&self) -> &'t str {
         match self.kind {
-            TokenKind::Text => {
+            TokenKind::Quoted => {
                 let inner = self.raw.strip_prefix('"').unwrap_or(self.raw);
                 inner.strip_suffix('"').unwrap_or(inner)
             }
@@ -63,8 +63,8 @@ const PUNCTUATION: [&str; 9] = ["->", "<=", ">=", "!=", ",", "|", "=", "<", ">"]
 
 fn leading_punct(text: &str) -> Option<&'static str> {
     // Fast rejection on the first byte.
-    let begins = |first: &u8| matches!(first, b'-' | b'<'..=b'>' | b'!' | b',' | b'|');
-    text.as_bytes().first().filter(|first| begins(first))?;
+    let can_start_punct = |first: &u8| matches!(first, b'-' | b'<'..=b'>' | b'!' | b',' | b'|');
+    text.as_bytes().first().filter(|first| can_start_punct(first))?;
     PUNCTUATION.into_iter().find(|punct| text.starts_with(punct))
 }
 
@@ -73,15 +73,15 @@ pub const RAW_KEYWORDS: [&str; 2] = ["title", "summary"];
 
 /// Tokenizes a scenario into logical lines.
 #[must_use]
-pub fn lines(text: &str) -> Vec<Line<'_>> {
+pub fn tokenize(text: &str) -> Vec<Line<'_>> {
     let mut lines: Vec<Line<'_>> = Vec::new();
     let mut start = 0;
     for (number, source_line) in text.split('\n').enumerate() {
-        let at = start as u32;
+        let line_start = start as u32;
         start += source_line.len() + 1;
         let is_continuation =
             source_line.starts_with([' ', '\t']) && !source_line.trim().is_empty();
-        let mut scanned = scan(source_line, at);
+        let mut scanned = scan(source_line, line_start);
         scanned.number = number as u32 + 1;
         match lines.last_mut() {
             Some(previous) if is_continuation && !previous.tokens.is_empty() => {
@@ -90,16 +90,16 @@ pub fn lines(text: &str) -> Vec<Line<'_>> {
                         previous.rest.push(' ');
                     }
                     previous.rest.push_str(source_line.trim());
-                    previous.rest_end = at + source_line.trim_end().len() as u32;
+                    previous.rest_end = line_start + source_line.trim_end().len() as u32;
                     continue;
                 }
                 previous.tokens.append(&mut scanned.tokens);
                 match (&mut previous.comment, scanned.comment) {
-                    (Some(one), Some(two)) => {
-                        one.push(' ');
-                        one.push_str(&two);
+                    (Some(comment), Some(continuation)) => {
+                        comment.push(' ');
+                        comment.push_str(&continuation);
                     }
-                    (one @ None, two) => *one = two,
+                    (comment @ None, continuation) => *comment = continuation,
                     (Some(_), None) => {}
                 }
             }
@@ -109,12 +109,12 @@ pub fn lines(text: &str) -> Vec<Line<'_>> {
     lines
 }
 
-fn scan(source_line: &str, at: u32) -> Line<'_> {
-    let mut line = Line { start: at, ..Line::default() };
+fn scan(source_line: &str, line_start: u32) -> Line<'_> {
+    let mut line = Line { start: line_start, ..Line::default() };
     let mut offset = 0;
     while let Some(next) = source_line[offset..].chars().next() {
         // Skip a leading byte order mark.
-        if next.is_whitespace() || next == '\u{feff}' && at == 0 && offset == 0 {
+        if next.is_whitespace() || next == '\u{feff}' && line_start == 0 && offset == 0 {
             offset += next.len_utf8();
             continue;
         }
@@ -123,10 +123,10 @@ fn scan(source_line: &str, at: u32) -> Line<'_> {
             line.comment = Some(String::from(remaining[1..].trim()));
             break;
         }
-        let start = at + offset as u32;
+        let start = line_start + offset as u32;
         let (kind, raw) = if next == '"' {
             let len = remaining[1..].find('"').map_or(remaining.len(), |end| end + 2);
-            (TokenKind::Text, remaining[..len].trim_end())
+            (TokenKind::Quoted, remaining[..len].trim_end())
         } else if let Some(punct) = leading_punct(remaining) {
             (TokenKind::Punct, &remaining[..punct.len()])
         } else if next == ':' {
@@ -136,7 +136,7 @@ fn scan(source_line: &str, at: u32) -> Line<'_> {
         };
         if line.tokens.is_empty() && RAW_KEYWORDS.contains(&raw) && kind == TokenKind::Word {
             line.rest = String::from(remaining[raw.len()..].trim());
-            line.rest_end = at + source_line.trim_end().len() as u32;
+            line.rest_end = line_start + source_line.trim_end().len() as u32;
             line.tokens.push(Token { kind, raw, start });
             return line;
         }
@@ -156,7 +156,7 @@ pub fn quoted(value: &str) -> Option<String> {
 pub fn quote_if_needed(value: &str) -> Option<String> {
     let is_plain = |ch: char| ch.is_alphanumeric() || "._:/-".contains(ch);
     let is_word = value.chars().all(is_plain)
-        && matches!(&lines(value)[..], [line] if matches!(line.tokens[..], [it] if it.kind == TokenKind::Word && it.raw == value));
+        && matches!(&tokenize(value)[..], [line] if matches!(line.tokens[..], [token] if token.kind == TokenKind::Word && token.raw == value));
     if is_word { Some(String::from(value)) } else { quoted(value) }
 }
 
@@ -169,17 +169,17 @@ fn ends_word(rest: &str) -> bool {
 /// Length of the leading word, up to whitespace, a quote, punctuation or a trailing colon.
 fn word_len(text: &str) -> usize {
     let mut len = 0;
-    for (at, ch) in text.char_indices() {
-        let rest = &text[at..];
-        let ends = at > 0
+    for (offset, ch) in text.char_indices() {
+        let rest = &text[offset..];
+        let ends = offset > 0
             && (ch.is_whitespace()
                 || ch == '"'
                 || leading_punct(rest).is_some()
                 || ch == ':' && ends_word(&rest[1..]));
         if ends {
-            return at;
+            return offset;
         }
-        len = at + ch.len_utf8();
+        len = offset + ch.len_utf8();
     }
     len
 }
@@ -191,8 +191,11 @@ mod tests {
     #[test]
     fn quoting_round_trips() {
         for value in ["x", "user:1", "a:", "a->b", "1..2", "a b", "#", "", "a,b", "שלום"] {
-            let text = alloc::format!("put {} x", quote_if_needed(value).expect("the value should be quotable"));
-            let lines = lines(&text);
+            let text = alloc::format!(
+                "put {} x",
+                quote_if_needed(value).expect("the value should be quotable")
+            );
+            let lines = tokenize(&text);
             let [_, token, _] = lines[0].tokens[..] else { panic!("{text}") };
             assert_eq!(token.unquoted(), value);
         }
@@ -205,10 +208,23 @@ mod tests {
 
     #[test]
     fn tokenizes_words_punctuation_and_strings() {
-        let lines = lines("at 1s c1: partition n1->n2|n3,x \"a b\" # why\n  more\n\n# only");
+        let lines = tokenize("at 1s c1: partition n1->n2|n3,x \"a b\" # why\n  more\n\n# only");
         let raw: Vec<&str> = lines[0].tokens.iter().map(|token| token.raw).collect();
         let expected = [
-            "at", "1s", "c1", ":", "partition", "n1", "->", "n2", "|", "n3", ",", "x", "\"a b\"", "more",
+            "at",
+            "1s",
+            "c1",
+            ":",
+            "partition",
+            "n1",
+            "->",
+            "n2",
+            "|",
+            "n3",
+            ",",
+            "x",
+            "\"a b\"",
+            "more",
         ];
         assert_eq!(raw, expected);
         assert_eq!(lines[0].comment.as_deref(), Some("why"));
@@ -219,7 +235,7 @@ mod tests {
     #[test]
     fn skips_leading_bom() {
         for text in ["\u{feff}title  One\nseed 7", "\u{feff}# none\n\u{feff}seed 7"] {
-            let lines = lines(text);
+            let lines = tokenize(text);
             let seed = lines.last().map(|line| line.tokens[0]);
             assert!(lines[0].rest == "One" || lines[0].comment.is_some());
             // Elsewhere a BOM is an ordinary character.
@@ -229,8 +245,8 @@ mod tests {
     }
 
     #[test]
-    fn a_key_may_hold_a_colon_and_a_title_anything() {
-        let lines = lines("put seat:1 ann\ntitle  Figure 8: \"old\" # terms");
+    fn words_may_contain_colons_and_titles_are_verbatim() {
+        let lines = tokenize("put seat:1 ann\ntitle  Figure 8: \"old\" # terms");
         assert_eq!(lines[0].tokens[1].raw, "seat:1");
         assert_eq!(lines[1].rest, "Figure 8: \"old\" # terms");
     }

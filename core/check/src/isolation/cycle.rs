@@ -30,51 +30,54 @@ const ORDERED_LEVELS: [[Level; 2]; 2] = [
     ["strong-snapshot-isolation", "strict-serializable"],
 ];
 
-/// Appends at most one anomaly per class to `found`. Returns true if the work limit was hit.
+/// Appends at most one anomaly per class to `anomalies`. Returns true if the work limit was hit.
 pub(super) fn find(
     history: &TxnHistory,
     graph: &DependencyGraph,
-    found: &mut Vec<Anomaly>,
+    anomalies: &mut Vec<Anomaly>,
 ) -> bool {
-    let all = DATA_EDGES.union(EdgeKinds::PROCESS).union(EdgeKinds::REALTIME);
+    let all_edges = DATA_EDGES.union(EdgeKinds::PROCESS).union(EdgeKinds::REALTIME);
     let mut work = 0;
-    if !graph.has_cycle(all) {
+    if !graph.has_cycle(all_edges) {
         return false;
     }
     let has_predicate_edges = graph.edges.iter().any(|edge| edge.kind == EdgeKind::PredicateRw);
     // Real-time order subsumes session order.
     let orders = [EdgeKinds::NONE, EdgeKinds::PROCESS, EdgeKinds::REALTIME];
-    for (order, extra) in orders.into_iter().enumerate() {
+    for (order, order_edges) in orders.into_iter().enumerate() {
         for class in &CLASSES {
-            let needs_predicate = class.first == EdgeKind::PredicateRw
+            let needs_predicate = class.first_edge == EdgeKind::PredicateRw
                 || class.shape == CycleShape::AdjacentPredicate;
-            let already_reported = found.iter().any(|anomaly| anomaly.name == class.names[order]);
+            let already_reported =
+                anomalies.iter().any(|anomaly| anomaly.name == class.names[order]);
             if class.names[order].is_empty()
                 || already_reported
                 || needs_predicate && !has_predicate_edges
             {
                 continue;
             }
-            let is_single = |it: &Anomaly| matches!(it.name, "G-single" | "G-single-item");
-            if class.shape.refines_g_single() && !found.iter().any(is_single) {
+            let is_g_single = |it: &Anomaly| matches!(it.name, "G-single" | "G-single-item");
+            if class.shape.refines_g_single() && !anomalies.iter().any(is_g_single) {
                 continue;
             }
             // Skip the class if the level that forbids it is already violated.
             let levels = order.checked_sub(1).map(|order| ORDERED_LEVELS[order]);
             let adjacent = usize::from(class.shape == CycleShape::Adjacent);
-            if levels.is_some_and(|levels| is_violated(found, levels[adjacent])) {
+            if levels.is_some_and(|levels| is_violated(anomalies, levels[adjacent])) {
                 continue;
             }
-            let kinds = class.others.union(extra);
-            let scc_kinds = match class.first {
+            let kinds = class.other_edges.union(order_edges);
+            let scc_kinds = match class.first_edge {
                 EdgeKind::Rw => kinds.union(EdgeKinds::RW),
                 EdgeKind::PredicateRw => kinds.union(EdgeKinds::PREDICATE_RW),
                 _ => kinds,
             };
             let mut search = CycleSearch::new(graph, kinds, class.shape);
             for component in graph.cyclic_components(scc_kinds) {
-                if let Some(cycle) = search.find_in_component(&component, class.first, &mut work) {
-                    found.push(describe_cycle(history, class.names[order], &cycle));
+                if let Some(cycle) =
+                    search.find_in_component(&component, class.first_edge, &mut work)
+                {
+                    anomalies.push(describe_cycle(history, class.names[order], &cycle));
                     break;
                 }
                 if work > MAX_WORK {
@@ -86,8 +89,8 @@ pub(super) fn find(
     false
 }
 
-fn is_violated(found: &[Anomaly], level: Level) -> bool {
-    let (weakest, stronger) = violated_levels(found.iter().map(|anomaly| anomaly.name));
+fn is_violated(anomalies: &[Anomaly], level: Level) -> bool {
+    let (weakest, stronger) = violated_levels(anomalies.iter().map(|anomaly| anomaly.name));
     weakest.contains(&level) || stronger.contains(&level)
 }
 
@@ -137,8 +140,8 @@ impl<'g> CycleSearch<'g> {
         }
         let graph = self.graph;
         for node in component.iter().filter(|node| !graph.is_hub(**node)) {
-            for at in graph.out_edges(*node) {
-                let edge = graph.edges[at];
+            for edge_index in graph.out_edges(*node) {
+                let edge = graph.edges[edge_index];
                 if edge.kind != first || self.component[edge.to as usize] != self.component_id {
                     continue;
                 }
@@ -179,11 +182,18 @@ impl<'g> CycleSearch<'g> {
 
     /// Whether closing the cycle with `last` gives the required shape.
     fn accepts(&self, state: u8, first: Edge, last: Edge) -> bool {
-        let steps = last.step().zip(first.step()).filter(|_| last.kind == EdgeKind::Wr);
+        let statements = last
+            .statement_index()
+            .zip(first.statement_index())
+            .filter(|_| last.kind == EdgeKind::Wr);
         match self.shape {
             CycleShape::Any | CycleShape::SingleKey => true,
-            CycleShape::EarlierRead => steps.is_some_and(|(saw, missed)| saw < missed),
-            CycleShape::SameRead => steps.is_some_and(|(saw, missed)| saw == missed),
+            CycleShape::EarlierRead => {
+                statements.is_some_and(|(observing_read, stale_read)| observing_read < stale_read)
+            }
+            CycleShape::SameRead => {
+                statements.is_some_and(|(observing_read, stale_read)| observing_read == stale_read)
+            }
             CycleShape::NonAdjacent => state == SECOND_RW,
             CycleShape::Adjacent | CycleShape::AdjacentPredicate => state == 0,
         }
@@ -193,24 +203,25 @@ impl<'g> CycleSearch<'g> {
     fn shortest_cycle(&mut self, first: Edge, work: &mut u64) -> Option<Vec<Edge>> {
         self.generation += 1;
         let graph = self.graph;
-        let start = if self.shape == CycleShape::Any || self.shape.refines_g_single() {
+        let start_state = if self.shape == CycleShape::Any || self.shape.refines_g_single() {
             0
         } else {
             AFTER_RW
         };
-        let mut queue = VecDeque::from([(first.to, start)]);
-        self.visited[first.to as usize][start as usize] = self.generation;
+        let mut queue = VecDeque::from([(first.to, start_state)]);
+        self.visited[first.to as usize][start_state as usize] = self.generation;
         while let Some((node, state)) = queue.pop_front() {
             // A hub must not make a transaction depend on itself.
-            let came_from = graph.is_hub(node).then(|| match (node, state) == (first.to, start) {
-                true => first.from,
-                false => {
-                    graph.edges[self.predecessor[node as usize][state as usize].0 as usize].from
-                }
-            });
-            for at in graph.out_edges(node) {
+            let came_from =
+                graph.is_hub(node).then(|| match (node, state) == (first.to, start_state) {
+                    true => first.from,
+                    false => {
+                        graph.edges[self.predecessor[node as usize][state as usize].0 as usize].from
+                    }
+                });
+            for edge_index in graph.out_edges(node) {
                 *work += 1;
-                let edge = graph.edges[at];
+                let edge = graph.edges[edge_index];
                 if !self.kinds.contains(edge.kind)
                     || self.component[edge.to as usize] != self.component_id
                 {
@@ -229,12 +240,13 @@ impl<'g> CycleSearch<'g> {
                     {
                         continue;
                     }
-                    return Some(self.reconstruct_path(first, start, (node, state), edge));
+                    return Some(self.reconstruct_path(first, start_state, (node, state), edge));
                 }
                 let visited = &mut self.visited[edge.to as usize][next_state as usize];
                 if *visited != self.generation {
                     *visited = self.generation;
-                    self.predecessor[edge.to as usize][next_state as usize] = (at as u32, state);
+                    self.predecessor[edge.to as usize][next_state as usize] =
+                        (edge_index as u32, state);
                     queue.push_back((edge.to, next_state));
                 }
             }
@@ -243,14 +255,20 @@ impl<'g> CycleSearch<'g> {
     }
 
     /// Follows predecessors back from `end`, a (node, path state) pair.
-    fn reconstruct_path(&self, first: Edge, start: u8, end: (u32, u8), last: Edge) -> Vec<Edge> {
+    fn reconstruct_path(
+        &self,
+        first: Edge,
+        start_state: u8,
+        end: (u32, u8),
+        last: Edge,
+    ) -> Vec<Edge> {
         let (mut node, mut state) = end;
         let mut edges = Vec::from([last]);
-        while (node, state) != (first.to, start) {
-            let (at, before) = self.predecessor[node as usize][state as usize];
-            let edge = self.graph.edges[at as usize];
+        while (node, state) != (first.to, start_state) {
+            let (edge_index, previous_state) = self.predecessor[node as usize][state as usize];
+            let edge = self.graph.edges[edge_index as usize];
             edges.push(edge);
-            (node, state) = (edge.from, before);
+            (node, state) = (edge.from, previous_state);
         }
         edges.push(first);
         edges.reverse();

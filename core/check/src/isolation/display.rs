@@ -9,15 +9,15 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 pub(super) fn describe_cycle(history: &TxnHistory, name: &'static str, edges: &[Edge]) -> Anomaly {
-    let count = history.transactions.len() as u32;
+    let txn_count = history.transactions.len() as u32;
     let display_id =
         |node: u32| history.transactions.get(node as usize).map_or(0, |it| it.display_id);
-    let (mut cycle, mut links) = (Vec::new(), Vec::new());
+    let (mut cycle, mut dependencies) = (Vec::new(), Vec::new());
     let mut edges = edges.iter().peekable();
     while let Some(edge) = edges.next() {
         let mut to = edge.to;
         // Follow hubs to the next transaction.
-        while to >= count {
+        while to >= txn_count {
             let Some(next_edge) = edges.next() else { break };
             to = next_edge.to;
         }
@@ -27,19 +27,20 @@ pub(super) fn describe_cycle(history: &TxnHistory, name: &'static str, edges: &[
             EdgeKind::Wr => format!("wrote {key} = {value}, which was read by"),
             EdgeKind::Rw if edge.value == ABSENT => format!("missed the write of {key} by"),
             EdgeKind::Rw => format!("read {key} = {value}, which was overwritten by"),
-            EdgeKind::PredicateRw => format!("ran a predicate read that missed {key} = {value}, written by"),
-            EdgeKind::Process => String::from("ran in the same session before"),
-            EdgeKind::Realtime | EdgeKind::FromHub => {
-                String::from("completed before the start of")
+            EdgeKind::PredicateRw => {
+                format!("ran a predicate read that missed {key} = {value}, written by")
             }
+            EdgeKind::Process => String::from("ran in the same session before"),
+            EdgeKind::Realtime | EdgeKind::FromHub => String::from("completed before the start of"),
         };
-        let (first, second) = (display_id(edge.from), display_id(to));
-        let source =
-            edge.source().filter(|it| edge.kind == EdgeKind::Ww || ![edge.from, to].contains(it));
-        let reasons = match (edge.kind, source.map(display_id)) {
+        let (from_id, to_id) = (display_id(edge.from), display_id(to));
+        let premise_txn = edge
+            .premise_txn()
+            .filter(|it| edge.kind == EdgeKind::Ww || ![edge.from, to].contains(it));
+        let reasons = match (edge.kind, premise_txn.map(display_id)) {
             (EdgeKind::Rw | EdgeKind::PredicateRw, Some(writer)) => Vec::from([
-                format!("wr: T{first} read T{writer}'s write of {key}"),
-                format!("ww: T{second} wrote {key} after T{writer}"),
+                format!("wr: T{from_id} read T{writer}'s write of {key}"),
+                format!("ww: T{to_id} wrote {key} after T{writer}"),
             ]),
             (EdgeKind::Ww, Some(reader)) => {
                 Vec::from([format!("order inferred from T{reader}'s read of {key}")])
@@ -48,24 +49,31 @@ pub(super) fn describe_cycle(history: &TxnHistory, name: &'static str, edges: &[
         };
         cycle.push(CycleStep {
             from: edge.from,
-            description: format!("T{first} {relation} T{second}"),
+            description: format!("T{from_id} {relation} T{to_id}"),
             reasons,
         });
-        let how = match edge.kind {
+        let kind = match edge.kind {
             EdgeKind::Ww => DependencyKind::WriteWrite,
             EdgeKind::Wr => DependencyKind::WriteRead,
             EdgeKind::Rw => DependencyKind::ReadWrite,
             EdgeKind::PredicateRw => DependencyKind::PredicateReadWrite,
             EdgeKind::Process | EdgeKind::Realtime | EdgeKind::FromHub => DependencyKind::Order,
         };
-        let key = if how == DependencyKind::Order { "" } else { key };
+        let key = if kind == DependencyKind::Order { "" } else { key };
         let (key, value) = (String::from(key), String::from(value));
-        links.push(DependencyEdge { from: edge.from, to, kind: how, key, value, source });
+        dependencies.push(DependencyEdge {
+            from: edge.from,
+            to,
+            kind: kind,
+            key,
+            value,
+            premise_txn,
+        });
     }
-    let step = |hop: &CycleStep| match hop.reasons.is_empty() {
-        true => hop.description.clone(),
-        false => format!("{} ({})", hop.description, hop.reasons.join(", ")),
+    let format_step = |cycle_step: &CycleStep| match cycle_step.reasons.is_empty() {
+        true => cycle_step.description.clone(),
+        false => format!("{} ({})", cycle_step.description, cycle_step.reasons.join(", ")),
     };
-    let steps: Vec<String> = cycle.iter().map(step).collect();
-    Anomaly { name, description: steps.join("; "), cycle, links }
+    let steps: Vec<String> = cycle.iter().map(format_step).collect();
+    Anomaly { name, description: steps.join("; "), cycle, edges: dependencies }
 }

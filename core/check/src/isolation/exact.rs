@@ -43,7 +43,7 @@ pub struct StatementRead<F> {
     /// Whether a key and value match the read.
     pub predicate: F,
     /// Visible versions as (key, number). Other keys were seen as absent.
-    pub seen: Vec<(Symbol, u64)>,
+    pub visible: Vec<(Symbol, u64)>,
 }
 
 /// A committed transaction's final version of a key.
@@ -66,12 +66,12 @@ struct VersionChain {
 /// Like `partition_point`, but starts at the previous result: reads arrive roughly in version
 /// order.
 fn galloping_search<T>(items: &[T], hint: &Cell<usize>, is_before: impl Fn(&T) -> bool) -> usize {
-    let (mut low, mut high, mut step) = (hint.get(), hint.get(), 1);
+    let (mut low, mut high, mut stride) = (hint.get(), hint.get(), 1);
     while low > 0 && !is_before(&items[low - 1]) {
-        (low, step) = (low.saturating_sub(step), step * 2);
+        (low, stride) = (low.saturating_sub(stride), stride * 2);
     }
     while items.get(high).is_some_and(&is_before) {
-        (high, step) = (items.len().min(high + step), step * 2);
+        (high, stride) = (items.len().min(high + stride), stride * 2);
     }
     hint.set(low + items[low..high].partition_point(is_before));
     hint.get()
@@ -80,8 +80,8 @@ fn galloping_search<T>(items: &[T], hint: &Cell<usize>, is_before: impl Fn(&T) -
 impl VersionChain {
     /// The version with this number, and whether it is its writer's final one.
     fn find(&self, number: u64) -> Option<(Version, bool)> {
-        let at = galloping_search(&self.all, &self.hints[0], |(it, _)| it.number < number);
-        self.all.get(at).filter(|(it, _)| it.number == number).copied()
+        let index = galloping_search(&self.all, &self.hints[0], |(it, _)| it.number < number);
+        self.all.get(index).filter(|(it, _)| it.number == number).copied()
     }
 
     /// Counts the installed versions with a lower number.
@@ -120,16 +120,16 @@ pub fn check_exact<F: Fn(Symbol, Symbol) -> bool>(
     }
     checker.check_lost_updates(versions, statements);
     if history.transactions.iter().any(|it| it.return_time != OPEN) {
-        checker.graph.add_order_edges(&history.transactions, |at| {
-            history.transactions[at].outcome == TxnOutcome::Committed
+        checker.graph.add_order_edges(&history.transactions, |index| {
+            history.transactions[index].outcome == TxnOutcome::Committed
         });
     }
     checker.graph.build_index();
     let (graph, mut anomalies) = (checker.graph, checker.anomalies);
-    let exhausted = cycle::find(history, &graph, &mut anomalies);
+    let hit_work_limit = cycle::find(history, &graph, &mut anomalies);
     let committed =
         history.transactions.iter().filter(|it| it.outcome == TxnOutcome::Committed).count();
-    IsolationReport { anomalies, committed, exhausted }
+    IsolationReport { anomalies, committed, hit_work_limit }
 }
 
 fn version_chains(
@@ -149,16 +149,17 @@ fn version_chains(
         }
         let mut chain = VersionChain::default();
         for version in all.into_iter().rev() {
-            let known = version.writer.and_then(|by| last_key.get_mut(by as usize));
-            let is_last = version.is_retained && known.as_deref() != Some(&Some(key));
-            if let Some(known) = known.filter(|_| version.is_retained) {
-                *known = Some(key);
+            let writer_last_key =
+                version.writer.and_then(|writer| last_key.get_mut(writer as usize));
+            let is_final = version.is_retained && writer_last_key.as_deref() != Some(&Some(key));
+            if let Some(writer_last_key) = writer_last_key.filter(|_| version.is_retained) {
+                *writer_last_key = Some(key);
             }
-            if is_last && is_committed(history, version.writer) {
-                let Version { writer: by, value, number, .. } = version;
-                chain.installed.push(InstalledVersion { writer: by, value, number });
+            if is_final && is_committed(history, version.writer) {
+                let Version { writer, value, number, .. } = version;
+                chain.installed.push(InstalledVersion { writer: writer, value, number });
             }
-            chain.all.push((version, is_last));
+            chain.all.push((version, is_final));
         }
         chain.all.reverse();
         chain.installed.reverse();
@@ -167,19 +168,20 @@ fn version_chains(
     keys.into_iter().map(chain).collect()
 }
 
-fn is_committed(history: &TxnHistory, by: Option<u32>) -> bool {
-    let outcome =
-        |by: u32| history.transactions.get(by as usize).map(|transaction| transaction.outcome);
-    by.is_none_or(|by| outcome(by) == Some(TxnOutcome::Committed))
+fn is_committed(history: &TxnHistory, writer: Option<u32>) -> bool {
+    let outcome = |writer: u32| {
+        history.transactions.get(writer as usize).map(|transaction| transaction.outcome)
+    };
+    writer.is_none_or(|writer| outcome(writer) == Some(TxnOutcome::Committed))
 }
 
 impl ExactChecker<'_> {
-    fn has_committed(&self, by: Option<u32>) -> bool {
-        is_committed(self.history, by)
+    fn has_committed(&self, writer: Option<u32>) -> bool {
+        is_committed(self.history, writer)
     }
 
-    fn name(&self, by: u32) -> String {
-        self.history.transactions.get(by as usize).map_or_else(String::new, Transaction::name)
+    fn txn_name(&self, txn: u32) -> String {
+        self.history.transactions.get(txn as usize).map_or_else(String::new, Transaction::name)
     }
 
     fn add_dependency(
@@ -202,19 +204,19 @@ impl ExactChecker<'_> {
     ) {
         if !self.anomalies.iter().any(|it| it.name == name) {
             let key = String::from(self.history.symbols.display(key));
-            let link = DependencyEdge {
+            let edge = DependencyEdge {
                 from,
                 to,
                 kind: DependencyKind::WriteRead,
                 key,
                 value: String::new(),
-                source: None,
+                premise_txn: None,
             };
             self.anomalies.push(Anomaly {
                 name,
                 description,
                 cycle: Vec::new(),
-                links: [link].into(),
+                edges: [edge].into(),
             });
         }
     }
@@ -231,22 +233,23 @@ impl ExactChecker<'_> {
     }
 
     fn check_read<F: Fn(Symbol, Symbol) -> bool>(&mut self, statement: &StatementRead<F>) {
-        let all: Vec<Symbol>;
+        let all_keys: Vec<Symbol>;
         let keys = match &statement.keys {
             Some(keys) => keys,
             None => {
-                all = self.versions.keys().copied().collect();
-                &all
+                all_keys = self.versions.keys().copied().collect();
+                &all_keys
             }
         };
-        let mut seen = Cow::from(&statement.seen);
+        let mut seen = Cow::from(&statement.visible);
         if !seen.is_sorted() {
             seen.to_mut().sort();
         }
         for key in keys.iter().copied() {
             let Some(chain) = self.versions.get(&key).cloned() else { continue };
-            let seen = &seen[seen.partition_point(|(of, _)| *of < key)..];
-            let seen = seen.iter().take_while(|(of, _)| *of == key).map(|(_, number)| *number);
+            let seen = &seen[seen.partition_point(|(seen_key, _)| *seen_key < key)..];
+            let seen =
+                seen.iter().take_while(|(seen_key, _)| *seen_key == key).map(|(_, number)| *number);
             let newest = seen.clone().max();
             // A transaction that reinserts a row it can still see observes two versions of the key.
             let is_older_match = |number: &u64| {
@@ -254,8 +257,8 @@ impl ExactChecker<'_> {
                     |it: &Version| it.value != ABSENT && (statement.predicate)(key, it.value);
                 Some(*number) != newest && chain.find(*number).is_some_and(|(it, _)| is_match(&it))
             };
-            let others: Vec<u64> = seen.filter(is_older_match).collect();
-            for seen in others.into_iter().map(Some).chain([newest]) {
+            let older_matches: Vec<u64> = seen.filter(is_older_match).collect();
+            for seen in older_matches.into_iter().map(Some).chain([newest]) {
                 self.check_key_read(statement, (key, &chain), seen);
             }
         }
@@ -270,30 +273,36 @@ impl ExactChecker<'_> {
     ) {
         let is_match = |value: Symbol| value != ABSENT && (statement.predicate)(key, value);
         let installed = &chain.installed;
-        let (version, is_last) = match seen.and_then(|seen| chain.find(seen)) {
-            Some((version, is_last)) => (Some(version), is_last || version.writer.is_none()),
+        let (version, is_final) = match seen.and_then(|seen| chain.find(seen)) {
+            Some((version, is_final)) => (Some(version), is_final || version.writer.is_none()),
             None => (None, true),
         };
         let is_relevant = |value: Symbol| statement.keys.is_some() || is_match(value);
         // A rolled-back version may have hidden a matching row.
-        let hides = |it: &Version| {
-            let before = chain.installed_before(it.number).checked_sub(1).map(|at| installed[at]);
-            !(it.is_retained && self.has_committed(it.writer))
+        let hides_match = |version: &Version| {
+            let before =
+                chain.installed_before(version.number).checked_sub(1).map(|index| installed[index]);
+            !(version.is_retained && self.has_committed(version.writer))
                 && before.is_some_and(|it| is_match(it.value))
         };
-        let foreign = version.filter(|it| it.writer != Some(statement.reader));
-        if let Some(version) = foreign.filter(|it| is_relevant(it.value) || hides(it)) {
-            self.check_dirty_read(statement.reader, &version, is_last);
+        let foreign_version = version.filter(|it| it.writer != Some(statement.reader));
+        if let Some(version) = foreign_version.filter(|it| is_relevant(it.value) || hides_match(it))
+        {
+            self.check_dirty_read(statement.reader, &version, is_final);
         }
-        let first = installed.first().filter(|it| it.writer.is_none() && is_match(it.value));
-        if version.is_none() && first.is_some() {
-            let (row, reader) = (self.history.symbols.display(key), self.name(statement.reader));
-            let description = format!("{reader} read {row} as absent, although it exists in the initial state");
+        let initial_match =
+            installed.first().filter(|it| it.writer.is_none() && is_match(it.value));
+        if version.is_none() && initial_match.is_some() {
+            let (row, reader) =
+                (self.history.symbols.display(key), self.txn_name(statement.reader));
+            let description =
+                format!("{reader} read {row} as absent, although it exists in the initial state");
             self.report("unwritten-read", (key, [statement.reader, statement.reader]), description);
             if statement.keys.is_none() && installed.iter().all(|it| is_match(it.value)) {
-                let description =
-                    format!("a predicate read by {reader} missed {row}, although all of its \
-                     versions match");
+                let description = format!(
+                    "a predicate read by {reader} missed {row}, although all of its \
+                     versions match"
+                );
                 self.report(
                     "predicate-read-miss",
                     (key, [statement.reader, statement.reader]),
@@ -308,13 +317,12 @@ impl ExactChecker<'_> {
         // Intermediate and rolled-back versions fall between installed ones.
         let next = version.map_or(0, |version| chain.installed_before(version.number + 1));
         let (past, future) = installed.split_at(next);
-        let between = version.filter(|it| past.last().is_none_or(|last| last.number != it.number));
-        let between = between.map(|Version { writer: by, value, number, .. }| InstalledVersion {
-            writer: by,
-            value,
-            number,
+        let uninstalled =
+            version.filter(|it| past.last().is_none_or(|last| last.number != it.number));
+        let uninstalled = uninstalled.map(|Version { writer, value, number, .. }| {
+            InstalledVersion { writer: writer, value, number }
         });
-        self.add_read_edges(statement, key, (past, between, future));
+        self.add_read_edges(statement, key, (past, uninstalled, future));
     }
 
     /// Orders the reader after the writer of the version it saw and before the next writer.
@@ -324,7 +332,7 @@ impl ExactChecker<'_> {
         &mut self,
         statement: &StatementRead<F>,
         key: Symbol,
-        (past, between, future): (
+        (past, uninstalled, future): (
             &[InstalledVersion],
             Option<InstalledVersion>,
             &[InstalledVersion],
@@ -333,46 +341,53 @@ impl ExactChecker<'_> {
         let reader = Some(statement.reader);
         let is_match =
             |it: &InstalledVersion| it.value != ABSENT && (statement.predicate)(key, it.value);
-        let (seen, step) = (
-            between.as_ref().or(past.last()),
+        let (seen, statement_index) = (
+            uninstalled.as_ref().or(past.last()),
             self.statement_counts[statement.reader as usize] as usize,
         );
-        let read = |value| Evidence { key, value, step, source: seen.and_then(|it| it.writer) };
+        let evidence = |value| Evidence {
+            key,
+            value,
+            statement_index,
+            premise_txn: seen.and_then(|it| it.writer),
+        };
         if let Some(seen) = seen.filter(|seen| is_match(seen)) {
-            self.add_dependency((seen.writer, reader), EdgeKind::Wr, read(seen.value));
+            self.add_dependency((seen.writer, reader), EdgeKind::Wr, evidence(seen.value));
             if let Some(next) = future.first() {
-                self.add_dependency((reader, next.writer), EdgeKind::Rw, read(seen.value));
+                self.add_dependency((reader, next.writer), EdgeKind::Rw, evidence(seen.value));
             }
             return;
         }
         // No row matched: the reader follows the write that removed the last match and precedes the
         // next write that matches.
-        let newest_first = || between.iter().chain(past.iter().rev());
+        let newest_first = || uninstalled.iter().chain(past.iter().rev());
         let mut pairs = newest_first().zip(newest_first().skip(1));
         if let Some((removal, _)) =
             pairs.find(|(after, before)| is_match(before) && !is_match(after))
         {
-            self.add_dependency((removal.writer, reader), EdgeKind::Wr, read(removal.value));
+            self.add_dependency((removal.writer, reader), EdgeKind::Wr, evidence(removal.value));
         }
         if let Some(next) = future.iter().find(|it| is_match(it)) {
-            self.add_dependency((reader, next.writer), EdgeKind::PredicateRw, read(next.value));
+            self.add_dependency((reader, next.writer), EdgeKind::PredicateRw, evidence(next.value));
         }
     }
 
     /// Reports aborted reads (G1a) and intermediate reads (G1b).
-    fn check_dirty_read(&mut self, reader: u32, version: &Version, is_last: bool) {
-        let Some(by) = version.writer else { return };
+    fn check_dirty_read(&mut self, reader: u32, version: &Version, is_final: bool) {
+        let Some(writer) = version.writer else { return };
         let symbols = &self.history.symbols;
         let (key, value) = (symbols.display(version.key), symbols.display(version.value));
-        let read = format!("{} read {key} = {value}", self.name(reader));
-        let about = (version.key, [by, reader]);
-        let outcome = self.history.transactions.get(by as usize).map(|it| it.outcome);
+        let read = format!("{} read {key} = {value}", self.txn_name(reader));
+        let subject = (version.key, [writer, reader]);
+        let outcome = self.history.transactions.get(writer as usize).map(|it| it.outcome);
         if outcome == Some(TxnOutcome::Aborted) || !version.is_retained {
-            let symbols = format!("{}, which {} wrote and then rolled back", read, self.name(by));
-            self.report("G1a", about, symbols);
-        } else if !is_last && self.has_committed(version.writer) {
-            let symbols = format!("{}, an intermediate write of {}", read, self.name(by));
-            self.report("G1b", about, symbols);
+            let description =
+                format!("{}, which {} wrote and then rolled back", read, self.txn_name(writer));
+            self.report("G1a", subject, description);
+        } else if !is_final && self.has_committed(version.writer) {
+            let description =
+                format!("{}, an intermediate write of {}", read, self.txn_name(writer));
+            self.report("G1b", subject, description);
         }
     }
 
@@ -383,51 +398,58 @@ impl ExactChecker<'_> {
         statements: &[StatementRead<F>],
     ) {
         // (key, overwritten transaction, overwriting transaction).
-        let mut lost: Option<(Symbol, u32, u32)> = None;
+        let mut lost_update: Option<(Symbol, u32, u32)> = None;
         // Each transaction's highest version number bounds the search for its write.
-        let mut last = alloc::vec![0; self.history.transactions.len()];
+        let mut max_versions = alloc::vec![0; self.history.transactions.len()];
         for version in versions {
-            if let Some(last) = version.writer.and_then(|by| last.get_mut(by as usize)) {
-                *last = version.number.max(*last);
+            if let Some(max_version) =
+                version.writer.and_then(|writer| max_versions.get_mut(writer as usize))
+            {
+                *max_version = version.number.max(*max_version);
             }
         }
         for statement in statements.iter().filter(|statement| statement.keys.is_some()) {
-            let last = last.get(statement.reader as usize).copied().unwrap_or(0);
-            for (key, number) in statement.seen.iter().filter(|(_, number)| *number < last) {
+            let max_version = max_versions.get(statement.reader as usize).copied().unwrap_or(0);
+            for (key, number) in
+                statement.visible.iter().filter(|(_, number)| *number < max_version)
+            {
                 let Some(chain) = self.versions.get(key) else { continue };
                 let later = chain.installed[chain.installed_before(number + 1)..].windows(2);
                 let own_write = later
-                    .take_while(|pair| pair[1].number <= last)
+                    .take_while(|pair| pair[1].number <= max_version)
                     .find(|pair| pair[1].writer == Some(statement.reader));
                 if let Some(other) = own_write.and_then(|pair| pair[0].writer)
                     && chain.find(*number).is_some_and(|(it, _)| it.value != ABSENT)
                 {
-                    lost = lost.into_iter().chain([(*key, other, statement.reader)]).min();
+                    lost_update =
+                        lost_update.into_iter().chain([(*key, other, statement.reader)]).min();
                 }
             }
         }
-        if let Some((key, other, by)) = lost {
-            let (other_name, name) = (self.name(other), self.name(by));
+        if let Some((key, other, writer)) = lost_update {
+            let (other_name, name) = (self.txn_name(other), self.txn_name(writer));
             let description = format!(
                 "{name} read {} before {other_name} wrote it, then overwrote that write",
                 self.history.symbols.display(key)
             );
             let key = String::from(self.history.symbols.display(key));
-            let edges =
-                [(by, other, DependencyKind::ReadWrite), (other, by, DependencyKind::WriteWrite)];
+            let edges = [
+                (writer, other, DependencyKind::ReadWrite),
+                (other, writer, DependencyKind::WriteWrite),
+            ];
             let links = edges.map(|(from, to, kind)| DependencyEdge {
                 from,
                 to,
                 kind,
                 key: key.clone(),
                 value: String::new(),
-                source: None,
+                premise_txn: None,
             });
             self.anomalies.push(Anomaly {
                 name: "lost-update",
                 description,
                 cycle: Vec::new(),
-                links: links.into(),
+                edges: links.into(),
             });
         }
     }

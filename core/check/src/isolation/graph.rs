@@ -61,23 +61,23 @@ pub(super) struct Edge {
     pub(super) kind: EdgeKind,
     pub(super) key: Symbol,
     pub(super) value: Symbol,
-    /// Index of the reading statement, or `UNKNOWN_STEP`.
-    step: u16,
-    /// See `DependencyEdge::source`; `NO_SOURCE` if absent.
-    source: u32,
+    /// Index of the reading statement, or `UNKNOWN_STATEMENT`.
+    statement_index: u16,
+    /// See `DependencyEdge::premise_txn`; `NO_PREMISE_TXN` if absent.
+    premise_txn: u32,
 }
 
 /// Statement indexes saturate at this value.
-const UNKNOWN_STEP: u16 = u16::MAX;
-const NO_SOURCE: u32 = u32::MAX;
+const UNKNOWN_STATEMENT: u16 = u16::MAX;
+const NO_PREMISE_TXN: u32 = u32::MAX;
 
 impl Edge {
-    pub(super) fn step(&self) -> Option<u16> {
-        (self.step != UNKNOWN_STEP).then_some(self.step)
+    pub(super) fn statement_index(&self) -> Option<u16> {
+        (self.statement_index != UNKNOWN_STATEMENT).then_some(self.statement_index)
     }
 
-    pub(super) fn source(&self) -> Option<u32> {
-        (self.source != NO_SOURCE).then_some(self.source)
+    pub(super) fn premise_txn(&self) -> Option<u32> {
+        (self.premise_txn != NO_PREMISE_TXN).then_some(self.premise_txn)
     }
 }
 
@@ -87,8 +87,8 @@ pub(super) struct Evidence {
     pub(super) key: Symbol,
     pub(super) value: Symbol,
     /// Statement index within the transaction.
-    pub(super) step: usize,
-    pub(super) source: Option<u32>,
+    pub(super) statement_index: usize,
+    pub(super) premise_txn: Option<u32>,
 }
 
 /// Nodes `0..transactions` are transactions; the rest are hubs.
@@ -113,15 +113,15 @@ impl DependencyGraph {
 
     pub(super) fn add_edge(
         &mut self,
-        ends: (u32, u32),
+        endpoints: (u32, u32),
         kind: EdgeKind,
         key: Symbol,
         value: Symbol,
     ) {
         self.add_edge_with_evidence(
-            ends,
+            endpoints,
             kind,
-            Evidence { key, value, step: usize::MAX, source: None },
+            Evidence { key, value, statement_index: usize::MAX, premise_txn: None },
         );
     }
 
@@ -132,9 +132,9 @@ impl DependencyGraph {
         evidence: Evidence,
     ) {
         if from != to {
-            let (step, source) = (
-                u16::try_from(evidence.step).unwrap_or(UNKNOWN_STEP),
-                evidence.source.unwrap_or(NO_SOURCE),
+            let (statement_index, premise_txn) = (
+                u16::try_from(evidence.statement_index).unwrap_or(UNKNOWN_STATEMENT),
+                evidence.premise_txn.unwrap_or(NO_PREMISE_TXN),
             );
             self.edges.push(Edge {
                 from,
@@ -142,26 +142,30 @@ impl DependencyGraph {
                 kind,
                 key: evidence.key,
                 value: evidence.value,
-                step,
-                source,
+                statement_index,
+                premise_txn,
             });
         }
     }
 
     /// Adds session and real-time edges between the included transactions.
-    pub(super) fn add_order_edges(&mut self, all: &[Transaction], include: impl Fn(usize) -> bool) {
-        let mut last: BTreeMap<Symbol, u32> = BTreeMap::new();
+    pub(super) fn add_order_edges(
+        &mut self,
+        transactions: &[Transaction],
+        include: impl Fn(usize) -> bool,
+    ) {
+        let mut last_by_client: BTreeMap<Symbol, u32> = BTreeMap::new();
         // (time, is return, transaction index).
         let mut events: Vec<(u32, bool, u32)> = Vec::new();
-        for (at, transaction) in (0..).zip(all) {
-            if !include(at as usize) {
+        for (txn, transaction) in (0..).zip(transactions) {
+            if !include(txn as usize) {
                 continue;
             }
-            events.push((transaction.call_time, false, at));
+            events.push((transaction.call_time, false, txn));
             if transaction.return_time != OPEN && transaction.outcome == TxnOutcome::Committed {
-                events.push((transaction.return_time, true, at));
-                if let Some(before) = last.insert(transaction.client, at) {
-                    self.add_edge((before, at), EdgeKind::Process, ABSENT, ABSENT);
+                events.push((transaction.return_time, true, txn));
+                if let Some(previous) = last_by_client.insert(transaction.client, txn) {
+                    self.add_edge((previous, txn), EdgeKind::Process, ABSENT, ABSENT);
                 }
             }
         }
@@ -169,23 +173,23 @@ impl DependencyGraph {
         // Time is a chain of hubs: each commit points to the next hub, and each hub to the
         // transactions that begin after it.
         let (mut ended, mut time_hub): (Vec<u32>, Option<u32>) = (Vec::new(), None);
-        for (_, ends, at) in events {
-            if ends {
-                ended.push(at);
+        for (_, is_return, txn) in events {
+            if is_return {
+                ended.push(txn);
                 continue;
             }
             if !ended.is_empty() {
-                let next = self.add_hub();
-                if let Some(before) = time_hub {
-                    self.add_edge((before, next), EdgeKind::FromHub, ABSENT, ABSENT);
+                let next_hub = self.add_hub();
+                if let Some(previous) = time_hub {
+                    self.add_edge((previous, next_hub), EdgeKind::FromHub, ABSENT, ABSENT);
                 }
-                for before in ended.drain(..) {
-                    self.add_edge((before, next), EdgeKind::Realtime, ABSENT, ABSENT);
+                for previous in ended.drain(..) {
+                    self.add_edge((previous, next_hub), EdgeKind::Realtime, ABSENT, ABSENT);
                 }
-                time_hub = Some(next);
+                time_hub = Some(next_hub);
             }
             if let Some(time_hub) = time_hub {
-                self.add_edge((time_hub, at), EdgeKind::FromHub, ABSENT, ABSENT);
+                self.add_edge((time_hub, txn), EdgeKind::FromHub, ABSENT, ABSENT);
             }
         }
     }
@@ -200,8 +204,8 @@ impl DependencyGraph {
         for edge in &self.edges {
             self.edge_offsets[edge.from as usize + 2] += 1;
         }
-        for at in 2..self.edge_offsets.len() {
-            self.edge_offsets[at] += self.edge_offsets[at - 1];
+        for index in 2..self.edge_offsets.len() {
+            self.edge_offsets[index] += self.edge_offsets[index - 1];
         }
         let mut sorted: Vec<Edge> = self.edges.clone();
         for edge in &self.edges {
@@ -244,39 +248,43 @@ impl DependencyGraph {
     /// Ranks nodes so that no edge of these kinds leads upwards. Later transactions tend to rank
     /// lower.
     pub(super) fn heights(&self, kinds: EdgeKinds) -> Vec<u32> {
-        let (mut heights, mut next) = (alloc::vec![0; self.nodes as usize], 0);
+        let (mut heights, mut height) = (alloc::vec![0; self.nodes as usize], 0);
         self.for_each_scc(kinds, true, &mut |nodes| {
-            nodes.iter().for_each(|node| heights[*node as usize] = next);
-            next += 1;
+            nodes.iter().for_each(|node| heights[*node as usize] = height);
+            height += 1;
         });
         heights
     }
 
     /// Visits strongly connected components in reverse topological order (Tarjan, 1972; iterative).
-    fn for_each_scc(&self, kinds: EdgeKinds, backwards: bool, visit: &mut dyn FnMut(&[u32])) {
+    fn for_each_scc(&self, kinds: EdgeKinds, latest_first: bool, visit: &mut dyn FnMut(&[u32])) {
         const UNSEEN: u32 = u32::MAX;
         let count = self.nodes as usize;
         let (mut discovery, mut lowlink) = (alloc::vec![UNSEEN; count], alloc::vec![0_u32; count]);
         let mut on_stack = alloc::vec![false; count];
         let (mut stack, mut path): (Vec<u32>, Vec<(u32, usize)>) = (Vec::new(), Vec::new());
-        let mut next = 0;
+        let mut next_discovery = 0;
         for root in 0..self.nodes {
-            let root =
-                if backwards && !self.is_hub(root) { self.transactions - 1 - root } else { root };
+            let root = if latest_first && !self.is_hub(root) {
+                self.transactions - 1 - root
+            } else {
+                root
+            };
             if discovery[root as usize] != UNSEEN {
                 continue;
             }
             path.push((root, self.out_edges(root).start));
-            while let Some((node, at)) = path.last_mut() {
+            while let Some((node, edge_index)) = path.last_mut() {
                 let (node, edge_range) = (*node as usize, self.out_edges(*node));
                 if discovery[node] == UNSEEN {
-                    (discovery[node], lowlink[node], on_stack[node]) = (next, next, true);
-                    next += 1;
+                    (discovery[node], lowlink[node], on_stack[node]) =
+                        (next_discovery, next_discovery, true);
+                    next_discovery += 1;
                     stack.push(node as u32);
                 }
-                if *at < edge_range.end {
-                    let edge = self.edges[*at];
-                    *at += 1;
+                if *edge_index < edge_range.end {
+                    let edge = self.edges[*edge_index];
+                    *edge_index += 1;
                     let to = edge.to as usize;
                     if !kinds.contains(edge.kind) {
                         continue;
@@ -289,15 +297,16 @@ impl DependencyGraph {
                     continue;
                 }
                 path.pop();
-                if let Some((before, _)) = path.last() {
-                    let before = *before as usize;
-                    lowlink[before] = lowlink[before].min(lowlink[node]);
+                if let Some((parent, _)) = path.last() {
+                    let parent = *parent as usize;
+                    lowlink[parent] = lowlink[parent].min(lowlink[node]);
                 }
                 if lowlink[node] == discovery[node] {
-                    let from = stack.iter().rposition(|it| *it as usize == node).unwrap_or(0);
-                    stack[from..].iter().for_each(|it| on_stack[*it as usize] = false);
-                    visit(&stack[from..]);
-                    stack.truncate(from);
+                    let component_start =
+                        stack.iter().rposition(|it| *it as usize == node).unwrap_or(0);
+                    stack[component_start..].iter().for_each(|it| on_stack[*it as usize] = false);
+                    visit(&stack[component_start..]);
+                    stack.truncate(component_start);
                 }
             }
         }

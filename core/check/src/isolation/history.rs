@@ -8,29 +8,41 @@ use alloc::vec::Vec;
 /// A read or write within a transaction (Elle's "micro-operation").
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum MicroOp {
-    Append(Symbol, Symbol),
-    Write(Symbol, Symbol),
-    ReadList(Symbol, Vec<Symbol>),
+    Append {
+        key: Symbol,
+        value: Symbol,
+    },
+    Write {
+        key: Symbol,
+        value: Symbol,
+    },
+    ReadList {
+        key: Symbol,
+        values: Vec<Symbol>,
+    },
     /// The value is `ABSENT` if the key did not exist.
-    ReadRegister(Symbol, Symbol),
+    ReadRegister {
+        key: Symbol,
+        value: Symbol,
+    },
 }
 
 impl MicroOp {
     #[must_use]
     pub fn key(&self) -> Symbol {
         match self {
-            Self::Append(key, _)
-            | Self::Write(key, _)
-            | Self::ReadList(key, _)
-            | Self::ReadRegister(key, _) => *key,
+            Self::Append { key, .. }
+            | Self::Write { key, .. }
+            | Self::ReadList { key, .. }
+            | Self::ReadRegister { key, .. } => *key,
         }
     }
 
     #[must_use]
-    pub fn written(&self) -> Option<Symbol> {
+    pub fn written_value(&self) -> Option<Symbol> {
         match self {
-            Self::Append(_, value) | Self::Write(_, value) => Some(*value),
-            Self::ReadList(..) | Self::ReadRegister(..) => None,
+            Self::Append { value, .. } | Self::Write { value, .. } => Some(*value),
+            Self::ReadList { .. } | Self::ReadRegister { .. } => None,
         }
     }
 }

@@ -12,7 +12,7 @@ struct LevelDefinition {
     implies: &'static [Level],
 }
 
-const fn rule(
+const fn define(
     level: Level,
     forbids: &'static [&'static str],
     implies: &'static [Level],
@@ -21,59 +21,59 @@ const fn rule(
 }
 
 /// Topologically sorted, weakest first.
-const RULES: [LevelDefinition; 16] = [
-    rule(
+const DEFINITIONS: [LevelDefinition; 16] = [
+    define(
         "read-uncommitted",
         &["G0", "duplicate-elements", "incompatible-order", "cyclic-versions"],
         &[],
     ),
-    rule(
+    define(
         "read-committed",
         &["G1a", "G1b", "G1c", "unwritten-read", "dirty-update", "future-read"],
         &["read-uncommitted"],
     ),
-    rule("read-atomic", &["internal"], &["read-committed"]),
-    rule("update-atomic", &["lost-update"], &["read-atomic"]),
-    rule("cursor-stability", &["G-cursor", "lost-update"], &["read-committed"]),
-    rule("monotonic-view", &["G-monotonic"], &["read-committed"]),
-    rule("monotonic-snapshot-read", &["G-MSR"], &["monotonic-view"]),
-    rule(
+    define("read-atomic", &["internal"], &["read-committed"]),
+    define("update-atomic", &["lost-update"], &["read-atomic"]),
+    define("cursor-stability", &["G-cursor", "lost-update"], &["read-committed"]),
+    define("monotonic-view", &["G-monotonic"], &["read-committed"]),
+    define("monotonic-snapshot-read", &["G-MSR"], &["monotonic-view"]),
+    define(
         "consistent-view",
         &["G-single-item", "G-single"],
         &["cursor-stability", "monotonic-view"],
     ),
-    rule("forward-consistent-view", &["G-SIb"], &["consistent-view"]),
-    rule(
+    define("forward-consistent-view", &["G-SIb"], &["consistent-view"]),
+    define(
         "snapshot-isolation",
         &["G-nonadjacent-item", "G-nonadjacent", "G-SI"],
         &["forward-consistent-view", "monotonic-snapshot-read", "update-atomic"],
     ),
-    rule(
+    define(
         "repeatable-read",
         &["G-single-item", "G-nonadjacent-item", "G2-item"],
         &["cursor-stability", "update-atomic"],
     ),
-    rule(
+    define(
         "serializable",
         &["G2", "predicate-read-miss"],
         &["snapshot-isolation", "repeatable-read"],
     ),
-    rule(
+    define(
         "strong-session-snapshot-isolation",
         &["G0-process", "G1c-process", "G-single-item-process", "G-nonadjacent-item-process"],
         &["snapshot-isolation"],
     ),
-    rule(
+    define(
         "strong-session-serializable",
         &["G2-item-process"],
         &["serializable", "strong-session-snapshot-isolation"],
     ),
-    rule(
+    define(
         "strong-snapshot-isolation",
         &["G0-realtime", "G1c-realtime", "G-single-item-realtime", "G-nonadjacent-item-realtime"],
         &["strong-session-snapshot-isolation"],
     ),
-    rule(
+    define(
         "strict-serializable",
         &["G2-item-realtime"],
         &["strong-session-serializable", "strong-snapshot-isolation"],
@@ -81,12 +81,12 @@ const RULES: [LevelDefinition; 16] = [
 ];
 
 /// All level names, topologically sorted, weakest first.
-pub const LEVELS: [Level; RULES.len()] = {
-    let mut names = [""; RULES.len()];
-    let mut at = 0;
-    while at < names.len() {
-        names[at] = RULES[at].level;
-        at += 1;
+pub const LEVELS: [Level; DEFINITIONS.len()] = {
+    let mut names = [""; DEFINITIONS.len()];
+    let mut index = 0;
+    while index < names.len() {
+        names[index] = DEFINITIONS[index].level;
+        index += 1;
     }
     names
 };
@@ -97,7 +97,7 @@ pub(super) fn violated_levels<'a>(
 ) -> (Vec<Level>, Vec<Level>) {
     let names: Vec<&str> = anomalies.collect();
     let (mut weakest, mut stronger): (Vec<Level>, Vec<Level>) = (Vec::new(), Vec::new());
-    for LevelDefinition { level, forbids, implies } in &RULES {
+    for LevelDefinition { level, forbids, implies } in &DEFINITIONS {
         let is_violated = |other: &Level| weakest.contains(other) || stronger.contains(other);
         if implies.iter().any(is_violated) {
             stronger.push(level);
@@ -112,9 +112,10 @@ pub(super) fn violated_levels<'a>(
 #[must_use]
 pub fn weakest(violated: &[Level]) -> Vec<Level> {
     let is_violated = |level: &Level| violated.contains(level);
-    let rules =
-        RULES.iter().filter(|it| is_violated(&it.level) && !it.implies.iter().any(is_violated));
-    rules.map(|it| it.level).collect()
+    let definitions = DEFINITIONS
+        .iter()
+        .filter(|it| is_violated(&it.level) && !it.implies.iter().any(is_violated));
+    definitions.map(|it| it.level).collect()
 }
 
 /// Elle's anomaly implication graph, extended with Adya's special cases of G-single. A history that
@@ -147,22 +148,24 @@ const IMPLIES: [(&str, &[&str]); 18] = [
 /// The more general anomalies that `anomaly` implies, nearest first.
 #[must_use]
 pub fn implied(anomaly: &str) -> Vec<String> {
-    let order =
+    let order_suffix =
         ["-process", "-realtime"].into_iter().find(|it| anomaly.ends_with(it)).unwrap_or("");
-    let mut all = Vec::from([&anomaly[..anomaly.len() - order.len()]]);
-    let mut at = 0;
-    while let Some(name) = all.get(at).copied() {
-        for next in IMPLIES.iter().filter(|(of, _)| *of == name).flat_map(|(_, next)| *next) {
-            if !all.contains(next) {
-                all.push(next);
+    let mut closure = Vec::from([&anomaly[..anomaly.len() - order_suffix.len()]]);
+    let mut index = 0;
+    while let Some(name) = closure.get(index).copied() {
+        for next in
+            IMPLIES.iter().filter(|(premise, _)| *premise == name).flat_map(|(_, next)| *next)
+        {
+            if !closure.contains(next) {
+                closure.push(next);
             }
         }
-        at += 1;
+        index += 1;
     }
     // G-SI and G-SIb have no `-process` or `-realtime` variants.
-    all[1..]
+    closure[1..]
         .iter()
-        .filter(|name| order.is_empty() || !name.starts_with("G-SI"))
-        .map(|name| [name, order].concat())
+        .filter(|name| order_suffix.is_empty() || !name.starts_with("G-SI"))
+        .map(|name| [name, order_suffix].concat())
         .collect()
 }

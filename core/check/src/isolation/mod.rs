@@ -34,7 +34,7 @@ pub struct Anomaly {
     /// The last step leads back to the first. Empty if the anomaly is not a cycle.
     pub cycle: Vec<CycleStep>,
     /// The cycle's edges in order, or the single forbidden dependency. Empty if unknown.
-    pub links: Vec<DependencyEdge>,
+    pub edges: Vec<DependencyEdge>,
 }
 
 /// A human-readable edge of a cycle.
@@ -75,27 +75,27 @@ pub struct DependencyEdge {
     pub value: String,
     /// For `rw`, the writer of the version read, unless it is the initial one. For an inferred
     /// `ww`, the transaction whose read reveals the order.
-    pub source: Option<u32>,
+    pub premise_txn: Option<u32>,
 }
 
 impl DependencyEdge {
     /// The `wr` and `ww` edges from which an anti-dependency is derived.
     #[must_use]
     pub fn premises(&self) -> Option<[Self; 2]> {
-        let from = self.source.filter(|_| {
+        let from = self.premise_txn.filter(|_| {
             matches!(self.kind, DependencyKind::ReadWrite | DependencyKind::PredicateReadWrite)
         })?;
-        let link = |to, how| Self {
+        let edge = |to, kind| Self {
             from,
             to,
-            kind: how,
+            kind: kind,
             key: self.key.clone(),
             value: String::new(),
-            source: None,
+            premise_txn: None,
         };
         Some([
-            link(self.from, DependencyKind::WriteRead),
-            link(self.to, DependencyKind::WriteWrite),
+            edge(self.from, DependencyKind::WriteRead),
+            edge(self.to, DependencyKind::WriteWrite),
         ])
     }
 }
@@ -107,7 +107,7 @@ pub struct IsolationReport {
     /// Number of committed transactions.
     pub committed: usize,
     /// The search hit its work limit, so `anomalies` may be incomplete.
-    pub exhausted: bool,
+    pub hit_work_limit: bool,
 }
 
 impl IsolationReport {
@@ -130,8 +130,8 @@ impl IsolationReport {
 pub fn check(history: &TxnHistory) -> IsolationReport {
     let inferred = versions::infer_dependencies(history);
     let mut anomalies = inferred.anomalies;
-    let exhausted = cycle::find(history, &inferred.graph, &mut anomalies);
-    IsolationReport { anomalies, committed: inferred.committed, exhausted }
+    let hit_work_limit = cycle::find(history, &inferred.graph, &mut anomalies);
+    IsolationReport { anomalies, committed: inferred.committed, hit_work_limit }
 }
 
 #[cfg(test)]

@@ -11,38 +11,40 @@ use shardlab_base::Rng;
 /// Checks sequential transactions in shorthand. `0 ok a1:1 r2:[]`: process 0 appends 1 to key 1,
 /// reads an empty key 2 and commits. `w1:2` writes 2 to register 1. Process `-` stands for a new
 /// process. Keys hold lists if `is_list_append`, and registers otherwise.
-fn check_history(lines: &[&str], list: bool) -> IsolationReport {
+fn check_history(lines: &[&str], is_list_append: bool) -> IsolationReport {
     let mut text = String::new();
-    for (at, line) in lines.iter().enumerate() {
-        let mut words = line.split(' ');
-        let (process, kind) = (words.next().unwrap_or_default(), words.next().unwrap_or_default());
-        let part = |word: &str, completed: bool| {
-            let (function, rest) = word.split_at(1);
+    for (index, line) in lines.iter().enumerate() {
+        let mut tokens = line.split(' ');
+        let (process, kind) =
+            (tokens.next().unwrap_or_default(), tokens.next().unwrap_or_default());
+        let format_op = |token: &str, completed: bool| {
+            let (function, rest) = token.split_at(1);
             let (key, value) = rest.split_once(':').unwrap_or((rest, "null"));
             let function = if function == "a" { "append" } else { function };
             let value = if function == "r" && !completed { "null" } else { value };
             format!("[\"{function}\", {key}, {value}]")
         };
-        let words: Vec<&str> = words.collect();
+        let tokens: Vec<&str> = tokens.collect();
         for (kind, completed) in [("invoke", false), (kind, true)] {
-            let parts: Vec<String> = words.iter().map(|word| part(word, completed)).collect();
-            let process = if process == "-" { format!("p{at}") } else { String::from(process) };
+            let parts: Vec<String> =
+                tokens.iter().map(|token| format_op(token, completed)).collect();
+            let process = if process == "-" { format!("p{index}") } else { String::from(process) };
             text += &format!(
                 "{{\"process\": \"{process}\", \"type\": \"{kind}\", \"value\": [{}]}}\n",
                 parts.join(", ")
             );
         }
     }
-    check(&transactions(text.as_bytes(), list).expect("history should parse"))
+    check(&transactions(text.as_bytes(), is_list_append).expect("history should parse"))
 }
 
-fn names(found: &IsolationReport) -> Vec<&'static str> {
-    found.anomalies.iter().map(|anomaly| anomaly.name).collect()
+fn anomaly_names(report: &IsolationReport) -> Vec<&'static str> {
+    report.anomalies.iter().map(|anomaly| anomaly.name).collect()
 }
 
 #[test]
 fn detects_each_anomaly_and_violated_level() {
-    for (lines, list, found, weakest) in [
+    for (lines, is_list_append, anomaly, weakest) in [
         (
             &["- ok a1:1 a2:1", "- ok a1:2 a2:2", "- ok r1:[1,2] r2:[2,1]"][..],
             true,
@@ -78,8 +80,8 @@ fn detects_each_anomaly_and_violated_level() {
         ),
         (&["- ok a1:1", "- ok r1:[] a1:2", "- ok r1:[1,2]"], true, "G-cursor", "cursor-stability"),
     ] {
-        let report = check_history(lines, list);
-        assert!(names(&report).contains(&found), "{lines:?}: {report:?}");
+        let report = check_history(lines, is_list_append);
+        assert!(anomaly_names(&report).contains(&anomaly), "{lines:?}: {report:?}");
         assert!(
             report.violated_levels().0.contains(&weakest),
             "{lines:?}: {:?}",
@@ -88,9 +90,9 @@ fn detects_each_anomaly_and_violated_level() {
     }
     // On lists, a lost update is also reported as G2-item.
     let report = check_history(&["- ok a1:0", "- ok r1:[0] a1:1", "- ok r1:[0] a1:2"], true);
-    assert_eq!(names(&report), ["lost-update", "G2-item"]);
+    assert_eq!(anomaly_names(&report), ["lost-update", "G2-item"]);
     let report = check_history(&["- ok w1:0", "- ok r1:0 w1:1", "- ok r1:0 w1:2"], false);
-    assert_eq!(names(&report), ["lost-update"]);
+    assert_eq!(anomaly_names(&report), ["lost-update"]);
 }
 
 #[test]
@@ -110,7 +112,7 @@ fn distinguishes_session_and_realtime_order() {
     let same_client = check_history(&["0 ok a1:1", "0 ok r1:[]"], true);
     let other_client = check_history(&["0 ok a1:1", "1 ok r1:[]"], true);
     assert_eq!(
-        (names(&same_client), names(&other_client)),
+        (anomaly_names(&same_client), anomaly_names(&other_client)),
         (["G-single-item-process"].into(), ["G-single-item-realtime"].into())
     );
     assert!(
@@ -125,42 +127,43 @@ fn distinguishes_session_and_realtime_order() {
 
 /// Tries every serial order of the committed transactions, respecting real time if `strict`.
 fn is_serializable(history: &TxnHistory, strict: bool) -> bool {
-    let all: Vec<&Transaction> =
+    let transactions: Vec<&Transaction> =
         history.transactions.iter().filter(|it| it.outcome == TxnOutcome::Committed).collect();
     fn search(
-        all: &[&Transaction],
-        done: u32,
+        transactions: &[&Transaction],
+        executed_mask: u32,
         state: &mut Vec<Vec<crate::Symbol>>,
         strict: bool,
     ) -> bool {
-        if done.count_ones() as usize == all.len() {
+        if executed_mask.count_ones() as usize == transactions.len() {
             return true;
         }
-        for (at, next) in all.iter().enumerate() {
-            let is_open = |other: usize| done & 1 << other == 0;
-            let late = strict
-                && (0..all.len())
-                    .any(|other| is_open(other) && all[other].return_time < next.call_time);
-            if !is_open(at) || late {
+        for (index, next) in transactions.iter().enumerate() {
+            let is_pending = |other: usize| executed_mask & 1 << other == 0;
+            let violates_real_time = strict
+                && (0..transactions.len()).any(|other| {
+                    is_pending(other) && transactions[other].return_time < next.call_time
+                });
+            if !is_pending(index) || violates_real_time {
                 continue;
             }
             let before = state.clone();
             let is_legal = next.accesses.iter().all(|access| match access {
-                MicroOp::Append(key, value) => {
+                MicroOp::Append { key, value } => {
                     state[key.0 as usize].push(*value);
                     true
                 }
-                MicroOp::ReadList(key, values) => state[key.0 as usize] == *values,
-                MicroOp::Write(..) | MicroOp::ReadRegister(..) => false,
+                MicroOp::ReadList { key, values } => state[key.0 as usize] == *values,
+                MicroOp::Write { .. } | MicroOp::ReadRegister { .. } => false,
             });
-            if is_legal && search(all, done | 1 << at, state, strict) {
+            if is_legal && search(transactions, executed_mask | 1 << index, state, strict) {
                 return true;
             }
             *state = before;
         }
         false
     }
-    search(&all, 0, &mut alloc::vec![Vec::new(); 64], strict)
+    search(&transactions, 0, &mut alloc::vec![Vec::new(); 64], strict)
 }
 
 /// A serial execution on two lists, with occasional stale reads.
@@ -169,8 +172,8 @@ fn random_history(rng: &mut Rng) -> TxnHistory {
     let keys = [symbols.intern("x"), symbols.intern("y")];
     let count = rng.between(2, 5);
     let mut state: Vec<Vec<crate::Symbol>> = alloc::vec![Vec::new(); 2];
-    let mut all = Vec::new();
-    for number in 0..count {
+    let mut transactions = Vec::new();
+    for txn in 0..count {
         let mut snapshot = state.clone();
         // With probability 40% (given in millionths), read from a stale snapshot.
         if rng.bernoulli(400_000) {
@@ -179,38 +182,44 @@ fn random_history(rng: &mut Rng) -> TxnHistory {
                 .for_each(|list| list.truncate(rng.below(list.len() as u64 + 1) as usize));
         }
         let (mut accesses, mut written) = (Vec::new(), Vec::new());
-        for part in 0..rng.between(1, 3) {
+        for op_index in 0..rng.between(1, 3) {
             let key_index = rng.below(2) as usize;
             if rng.bernoulli(500_000) {
-                accesses.push(MicroOp::ReadList(keys[key_index], snapshot[key_index].clone()));
+                accesses.push(MicroOp::ReadList {
+                    key: keys[key_index],
+                    values: snapshot[key_index].clone(),
+                });
             } else {
-                let value = symbols.intern(&format!("{number}.{part}"));
+                let value = symbols.intern(&format!("{txn}.{op_index}"));
                 snapshot[key_index].push(value);
                 written.push((key_index, value));
-                accesses.push(MicroOp::Append(keys[key_index], value));
+                accesses.push(MicroOp::Append { key: keys[key_index], value });
             }
         }
         for (key_index, value) in written {
             state[key_index].push(value);
         }
-        let call_time = (2 * number as u32).saturating_sub(rng.below(4) as u32);
-        let client = symbols.intern(&format!("c{number}"));
-        let (return_time, outcome) = (2 * number as u32 + 1, TxnOutcome::Committed);
-        all.push(Transaction {
+        let call_time = (2 * txn as u32).saturating_sub(rng.below(4) as u32);
+        let client = symbols.intern(&format!("c{txn}"));
+        let (return_time, outcome) = (2 * txn as u32 + 1, TxnOutcome::Committed);
+        transactions.push(Transaction {
             client,
             call_time,
             return_time,
             outcome,
             accesses,
-            display_id: number as u32 + 1,
+            display_id: txn as u32 + 1,
         });
     }
     // A final read reveals the full version order.
-    let accesses =
-        keys.iter().zip(state).map(|(key, list)| MicroOp::ReadList(*key, list)).collect();
+    let accesses = keys
+        .iter()
+        .zip(state)
+        .map(|(key, list)| MicroOp::ReadList { key: *key, values: list })
+        .collect();
     let (call_time, return_time) = (100, 101);
     let client = symbols.intern("last");
-    all.push(Transaction {
+    transactions.push(Transaction {
         client,
         call_time,
         return_time,
@@ -219,7 +228,7 @@ fn random_history(rng: &mut Rng) -> TxnHistory {
         display_id: 99,
     });
     assert_ne!(keys[0], ABSENT);
-    TxnHistory { transactions: all, symbols }
+    TxnHistory { transactions: transactions, symbols }
 }
 
 #[test]
@@ -247,9 +256,9 @@ fn matches_brute_force_given_full_version_order() {
 fn stronger_levels_imply_weaker_ones() {
     let clean = check_history(&["- ok a1:1", "- ok r1:[1]"], true);
     assert!(LEVELS.iter().all(|level| clean.allows(level)) && clean.anomalies.is_empty());
-    let dirty =
+    let with_g0 =
         check_history(&["- ok a1:1 a2:1", "- ok a1:2 a2:2", "- ok r1:[1,2] r2:[2,1]"], true);
-    assert!(LEVELS.iter().all(|level| !dirty.allows(level)), "{:?}", dirty.violated_levels());
+    assert!(LEVELS.iter().all(|level| !with_g0.allows(level)), "{:?}", with_g0.violated_levels());
 }
 
 #[test]
@@ -276,32 +285,35 @@ fn a_long_fork_lies_between_forward_consistent_view_and_snapshot_isolation() {
 fn inferred_edges_report_premises() {
     let report =
         check_history(&["- ok a1:1", "- ok a1:2", "- ok r1:[1] a1:3", "- ok r1:[1,2,3]"], true);
-    let super::Anomaly { cycle, links, .. } = &report.anomalies[0];
+    let super::Anomaly { cycle, edges, .. } = &report.anomalies[0];
     assert_eq!(cycle[0].reasons, ["wr: T3 read T1's write of 1", "ww: T2 wrote 1 after T1"]);
     assert_eq!(cycle[1].reasons, ["order inferred from T4's read of 1"]);
-    let ends = links[0].premises().map(|both| both.map(|it| (it.from, it.to)));
-    assert_eq!((ends, links[1].premises()), (Some([(0, 2), (0, 1)]), None));
+    let endpoints = edges[0].premises().map(|both| both.map(|it| (it.from, it.to)));
+    assert_eq!((endpoints, edges[1].premises()), (Some([(0, 2), (0, 1)]), None));
     let report = check_history(&["- ok w1:1", "- ok r1:1 w1:2 w2:1", "- ok r1:1 r2:1"], false);
     assert_eq!(report.anomalies[0].cycle[0].reasons, cycle[0].reasons);
     // T2 overwrote the version it read, which adds no `rw` edge.
-    assert_eq!(names(&report), ["G-single-item"]);
+    assert_eq!(anomaly_names(&report), ["G-single-item"]);
 }
 
 #[test]
 fn long_read_skew_chain_fits_work_limit() {
     let mut history = TxnHistory::default();
-    let mut intern = |number: u32| history.symbols.intern(&format!("{number}"));
-    for at in 0..15_000 {
+    let mut intern = |txn: u32| history.symbols.intern(&format!("{txn}"));
+    for index in 0..15_000 {
         // Each writer reads the previous writer's key. Each reader misses one writer but sees the
         // next.
-        let [before, own, next] = [at, at + 1, at + 2].map(&mut intern);
+        let [previous, current, next] = [index, index + 1, index + 2].map(&mut intern);
         let writer = [
-            MicroOp::ReadRegister(before, if at == 0 { ABSENT } else { before }),
-            MicroOp::Write(own, own),
+            MicroOp::ReadRegister {
+                key: previous,
+                value: if index == 0 { ABSENT } else { previous },
+            },
+            MicroOp::Write { key: current, value: current },
         ];
         let reader = [
-            MicroOp::ReadRegister(own, ABSENT),
-            MicroOp::ReadRegister(next, if at == 14_999 { ABSENT } else { next }),
+            MicroOp::ReadRegister { key: current, value: ABSENT },
+            MicroOp::ReadRegister { key: next, value: if index == 14_999 { ABSENT } else { next } },
         ];
         for accesses in [writer, reader].map(Vec::from) {
             let (return_time, outcome) = (crate::OPEN, TxnOutcome::Committed);
@@ -311,12 +323,14 @@ fn long_read_skew_chain_fits_work_limit() {
                 return_time,
                 outcome,
                 accesses,
-                display_id: at,
+                display_id: index,
             });
         }
     }
     let report = check(&history);
     assert!(
-        !report.exhausted && report.allows("monotonic-view") && !report.allows("consistent-view")
+        !report.hit_work_limit
+            && report.allows("monotonic-view")
+            && !report.allows("consistent-view")
     );
 }

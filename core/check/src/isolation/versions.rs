@@ -48,16 +48,19 @@ pub(super) fn infer_dependencies(history: &TxnHistory) -> InferredDependencies {
     let count = history.transactions.len();
     let mut writes: Vec<Vec<_>> = Vec::new();
     for (txn, transaction) in (0..).zip(&history.transactions) {
-        let last = |key: Symbol, at: usize| {
-            !transaction.accesses[at + 1..]
+        let is_final_write = |key: Symbol, index: usize| {
+            !transaction.accesses[index + 1..]
                 .iter()
-                .any(|it| it.key() == key && it.written().is_some())
+                .any(|it| it.key() == key && it.written_value().is_some())
         };
-        for (at, access) in transaction.accesses.iter().enumerate() {
-            if let Some(value) = access.written() {
+        for (index, access) in transaction.accesses.iter().enumerate() {
+            if let Some(value) = access.written_value() {
                 let key = access.key().0 as usize;
                 writes.resize(writes.len().max(key + 1), Vec::new());
-                writes[key].push((value, Write { txn, is_intermediate: !last(access.key(), at) }));
+                writes[key].push((
+                    value,
+                    Write { txn, is_intermediate: !is_final_write(access.key(), index) },
+                ));
             }
         }
     }
@@ -79,7 +82,9 @@ pub(super) fn infer_dependencies(history: &TxnHistory) -> InferredDependencies {
     analyzer.check_transactions();
     analyzer.infer_list_edges();
     analyzer.infer_register_edges();
-    analyzer.graph.add_order_edges(&history.transactions, |at| analyzer.committed[at]);
+    analyzer
+        .graph
+        .add_order_edges(&history.transactions, |txn_index| analyzer.committed[txn_index]);
     analyzer.graph.build_index();
     let committed = analyzer.committed.iter().filter(|it| **it).count();
     InferredDependencies { graph: analyzer.graph, anomalies: analyzer.anomalies, committed }
@@ -87,15 +92,17 @@ pub(super) fn infer_dependencies(history: &TxnHistory) -> InferredDependencies {
 
 impl<'h> Analyzer<'h> {
     fn committed_transactions(&self) -> impl Iterator<Item = (u32, &'h Transaction)> + use<'_, 'h> {
-        let all = (0..).zip(&self.history.transactions);
-        all.filter(|(at, it)| it.outcome == TxnOutcome::Committed && self.committed[*at as usize])
+        let transactions = (0..).zip(&self.history.transactions);
+        transactions.filter(|(txn_index, it)| {
+            it.outcome == TxnOutcome::Committed && self.committed[*txn_index as usize]
+        })
     }
 
     fn writer(&self, key: Symbol, value: Symbol) -> Option<Write> {
         let writes = self.writes.get(key.0 as usize)?;
         writes
-            .get(writes.partition_point(|(of, _)| *of < value))
-            .filter(|(of, _)| *of == value)
+            .get(writes.partition_point(|(written_value, _)| *written_value < value))
+            .filter(|(written_value, _)| *written_value == value)
             .map(|(_, write)| *write)
     }
 
@@ -106,12 +113,12 @@ impl<'h> Analyzer<'h> {
                 name,
                 description,
                 cycle: Vec::new(),
-                links: Vec::new(),
+                edges: Vec::new(),
             });
         }
     }
 
-    fn name(&self, transaction: u32) -> String {
+    fn txn_name(&self, transaction: u32) -> String {
         format!(
             "T{}",
             self.history.transactions.get(transaction as usize).map_or(0, |it| it.display_id)
@@ -124,18 +131,18 @@ impl<'h> Analyzer<'h> {
 
     /// An indeterminate transaction committed if a committed one read its write.
     fn infer_commits(&mut self) {
-        let mut seen = Vec::new();
+        let mut observed = Vec::new();
         for (_, transaction) in self.committed_transactions() {
             for access in &transaction.accesses {
                 let (key, values) = match access {
-                    MicroOp::ReadList(key, values) => (*key, values.as_slice()),
-                    MicroOp::ReadRegister(key, value) => (*key, core::slice::from_ref(value)),
-                    MicroOp::Append(..) | MicroOp::Write(..) => continue,
+                    MicroOp::ReadList { key, values } => (*key, values.as_slice()),
+                    MicroOp::ReadRegister { key, value } => (*key, core::slice::from_ref(value)),
+                    MicroOp::Append { .. } | MicroOp::Write { .. } => continue,
                 };
-                seen.extend(values.iter().filter_map(|value| self.writer(key, *value)));
+                observed.extend(values.iter().filter_map(|value| self.writer(key, *value)));
             }
         }
-        for write in seen {
+        for write in observed {
             let txn = write.txn as usize;
             self.committed[txn] |= self.history.transactions[txn].outcome == TxnOutcome::Unknown;
         }
@@ -143,42 +150,44 @@ impl<'h> Analyzer<'h> {
 
     /// Checks each transaction's internal consistency and the origin of the values it read.
     fn check_transactions(&mut self) {
-        let all: Vec<_> = self.committed_transactions().collect();
-        for (at, transaction) in all {
+        let transactions: Vec<_> = self.committed_transactions().collect();
+        for (txn_index, transaction) in transactions {
             // Per key: the whole expected value (true), or only the suffix this transaction
             // appended (false).
-            let mut known: BTreeMap<Symbol, (bool, Vec<Symbol>)> = BTreeMap::new();
+            let mut expected_by_key: BTreeMap<Symbol, (bool, Vec<Symbol>)> = BTreeMap::new();
             for (index, access) in transaction.accesses.iter().enumerate() {
-                self.check_future_read(at, access, &transaction.accesses[index + 1..]);
+                self.check_future_read(txn_index, access, &transaction.accesses[index + 1..]);
                 match access {
-                    MicroOp::Append(key, value) => known.entry(*key).or_default().1.push(*value),
-                    MicroOp::Write(key, value) => {
-                        known.insert(*key, (true, Vec::from([*value])));
+                    MicroOp::Append { key, value } => {
+                        expected_by_key.entry(*key).or_default().1.push(*value)
                     }
-                    MicroOp::ReadList(key, values) => {
-                        if let Some((whole, expected)) = known.get(key) {
-                            let consistent = if *whole {
+                    MicroOp::Write { key, value } => {
+                        expected_by_key.insert(*key, (true, Vec::from([*value])));
+                    }
+                    MicroOp::ReadList { key, values } => {
+                        if let Some((is_complete, expected)) = expected_by_key.get(key) {
+                            let consistent = if *is_complete {
                                 values == expected
                             } else {
                                 values.ends_with(expected)
                             };
                             if !consistent {
-                                self.report_internal(at, *key);
+                                self.report_internal(txn_index, *key);
                             }
                         }
-                        known.insert(*key, (true, values.clone()));
-                        self.check_read(at, *key, values);
+                        expected_by_key.insert(*key, (true, values.clone()));
+                        self.check_read(txn_index, *key, values);
                     }
-                    MicroOp::ReadRegister(key, value) => {
-                        if known
+                    MicroOp::ReadRegister { key, value } => {
+                        if expected_by_key
                             .get(key)
                             .is_some_and(|(_, expected)| expected.last() != Some(value))
                         {
-                            self.report_internal(at, *key);
+                            self.report_internal(txn_index, *key);
                         }
-                        known.insert(*key, (true, Vec::from([*value])));
+                        expected_by_key.insert(*key, (true, Vec::from([*value])));
                         if *value != ABSENT {
-                            self.check_read(at, *key, core::slice::from_ref(value));
+                            self.check_read(txn_index, *key, core::slice::from_ref(value));
                         }
                     }
                 }
@@ -187,92 +196,104 @@ impl<'h> Analyzer<'h> {
     }
 
     /// Reports a read of a value that the same transaction writes later.
-    fn check_future_read(&mut self, at: u32, read: &MicroOp, later: &[MicroOp]) {
+    fn check_future_read(&mut self, txn_index: u32, read: &MicroOp, later: &[MicroOp]) {
         let (key, values) = match read {
-            MicroOp::ReadList(key, values) => (*key, values.as_slice()),
-            MicroOp::ReadRegister(key, value) => (*key, core::slice::from_ref(value)),
-            MicroOp::Append(..) | MicroOp::Write(..) => return,
+            MicroOp::ReadList { key, values } => (*key, values.as_slice()),
+            MicroOp::ReadRegister { key, value } => (*key, core::slice::from_ref(value)),
+            MicroOp::Append { .. } | MicroOp::Write { .. } => return,
         };
-        let mut written = later.iter().filter(|it| it.key() == key).filter_map(MicroOp::written);
+        let mut written =
+            later.iter().filter(|it| it.key() == key).filter_map(MicroOp::written_value);
         if let Some(value) = written.find(|value| *value != ABSENT && values.contains(value)) {
             self.report("future-read", |this| {
                 let (key, value) = (this.symbol(key), this.symbol(value));
-                format!("{} read {key} = {value}, a value that it only writes later", this.name(at))
+                format!(
+                    "{} read {key} = {value}, a value that it only writes later",
+                    this.txn_name(txn_index)
+                )
             });
         }
     }
 
     /// Finds a committed version that was built on an aborted one.
-    fn check_dirty_update(&mut self, key: Symbol, before: u32, after: u32) {
-        if self.history.transactions[before as usize].outcome == TxnOutcome::Aborted
-            && self.committed[after as usize]
+    fn check_dirty_update(&mut self, key: Symbol, previous_writer: u32, next_writer: u32) {
+        if self.history.transactions[previous_writer as usize].outcome == TxnOutcome::Aborted
+            && self.committed[next_writer as usize]
         {
             self.report("dirty-update", |this| {
-                let (before, after) = (this.name(before), this.name(after));
-                format!("{after} updated a version of {} written by {before}, which aborted", this.symbol(key))
+                let (previous_writer, next_writer) = (this.txn_name(previous_writer), this.txn_name(next_writer));
+                format!("{next_writer} updated a version of {} written by {previous_writer}, which aborted", this.symbol(key))
             });
         }
     }
 
     /// Reports a cycle in a register's version order. `before` maps (key, writer) to the previous
     /// version's writer.
-    fn check_cyclic_versions(&mut self, before: &BTreeMap<(Symbol, u32), u32>) {
-        let mut reached: BTreeMap<(Symbol, u32), u32> = BTreeMap::new();
-        for &(key, start) in before.keys() {
-            let mut at = start;
-            while let Some(next) =
-                before.get(&(key, at)).filter(|_| !reached.contains_key(&(key, at)))
+    fn check_cyclic_versions(&mut self, predecessors: &BTreeMap<(Symbol, u32), u32>) {
+        let mut reached_from: BTreeMap<(Symbol, u32), u32> = BTreeMap::new();
+        for &(key, start) in predecessors.keys() {
+            let mut txn_index = start;
+            while let Some(next) = predecessors
+                .get(&(key, txn_index))
+                .filter(|_| !reached_from.contains_key(&(key, txn_index)))
             {
-                reached.insert((key, at), start);
-                at = *next;
+                reached_from.insert((key, txn_index), start);
+                txn_index = *next;
             }
-            if reached.get(&(key, at)) == Some(&start) {
+            if reached_from.get(&(key, txn_index)) == Some(&start) {
                 return self.report("cyclic-versions", |this| {
                     format!(
                         "the version order of {} has a cycle through the write by {}",
                         this.symbol(key),
-                        this.name(at)
+                        this.txn_name(txn_index)
                     )
                 });
             }
         }
     }
 
-    fn report_internal(&mut self, at: u32, key: Symbol) {
+    fn report_internal(&mut self, txn_index: u32, key: Symbol) {
         self.report("internal", |this| {
-            format!("{}'s read of {} contradicts its own earlier reads or writes", this.name(at), this.symbol(key))
+            format!(
+                "{}'s read of {} contradicts its own earlier reads or writes",
+                this.txn_name(txn_index),
+                this.symbol(key)
+            )
         });
     }
 
     /// Reports reads of unwritten, aborted (G1a) and intermediate (G1b) values.
-    fn check_read(&mut self, at: u32, key: Symbol, values: &[Symbol]) {
+    fn check_read(&mut self, txn_index: u32, key: Symbol, values: &[Symbol]) {
         for (index, value) in values.iter().enumerate() {
             let Some(write) = self.writer(key, *value) else {
                 self.report("unwritten-read", |this| {
                     let (key, value) = (this.symbol(key), this.symbol(*value));
-                    format!("{} read {key} = {value}, which no transaction wrote", this.name(at))
+                    format!(
+                        "{} read {key} = {value}, which no transaction wrote",
+                        this.txn_name(txn_index)
+                    )
                 });
                 continue;
             };
-            if write.txn == at {
+            if write.txn == txn_index {
                 continue;
             }
             if self.history.transactions[write.txn as usize].outcome == TxnOutcome::Aborted {
                 self.report("G1a", |this| {
                     let (key, value) = (this.symbol(key), this.symbol(*value));
-                    let txn = this.name(write.txn);
+                    let txn = this.txn_name(write.txn);
                     format!(
                         "{} read {key} = {value}, which {txn} wrote and then aborted",
-                        this.name(at)
+                        this.txn_name(txn_index)
                     )
                 });
             } else if write.is_intermediate && index + 1 == values.len() {
                 self.report("G1b", |this| {
                     let (key, value) = (this.symbol(key), this.symbol(*value));
-                    let txn = this.name(write.txn);
+                    let txn = this.txn_name(write.txn);
                     format!(
                         "{} read {key} = {value}, an intermediate write of {txn}",
-                        this.name(at)
+                        this.txn_name(txn_index)
                     )
                 });
             }
@@ -284,12 +305,12 @@ impl<'h> Analyzer<'h> {
     fn check_lost_updates(&mut self, mut updates: Vec<((Symbol, u32), u32)>) {
         updates.sort();
         updates.dedup();
-        let same = updates.windows(2).find(|pair| pair[0].0 == pair[1].0);
-        if let Some(&[((key, _), one), (_, other)]) = same {
+        let conflict = updates.windows(2).find(|pair| pair[0].0 == pair[1].0);
+        if let Some(&[((key, _), first_txn), (_, second_txn)]) = conflict {
             self.report("lost-update", |this| {
-                let (one, other) = (this.name(one), this.name(other));
+                let (first_txn, second_txn) = (this.txn_name(first_txn), this.txn_name(second_txn));
                 format!(
-                    "{one} and {other} both read the same version of {} and then wrote it",
+                    "{first_txn} and {second_txn} both read the same version of {} and then wrote it",
                     this.symbol(key)
                 )
             });
@@ -299,26 +320,27 @@ impl<'h> Analyzer<'h> {
     fn infer_list_edges(&mut self) {
         let mut reads: BTreeMap<Symbol, Vec<ListRead<'h>>> = BTreeMap::new();
         let mut appends: BTreeMap<Symbol, Vec<(u32, Symbol)>> = BTreeMap::new();
-        for (at, transaction) in self.committed_transactions() {
-            for (step, access) in transaction.accesses.iter().enumerate() {
+        for (txn_index, transaction) in self.committed_transactions() {
+            for (statement_index, access) in transaction.accesses.iter().enumerate() {
                 match access {
-                    MicroOp::ReadList(key, values) => {
-                        reads.entry(*key).or_default().push((at, step, values));
+                    MicroOp::ReadList { key, values } => {
+                        reads.entry(*key).or_default().push((txn_index, statement_index, values));
                     }
-                    MicroOp::Append(key, value) => {
-                        appends.entry(*key).or_default().push((at, *value));
+                    MicroOp::Append { key, value } => {
+                        appends.entry(*key).or_default().push((txn_index, *value));
                     }
-                    MicroOp::Write(..) | MicroOp::ReadRegister(..) => {}
+                    MicroOp::Write { .. } | MicroOp::ReadRegister { .. } => {}
                 }
             }
         }
         let mut updates = Vec::new();
         for (key, reads) in reads {
             let longest = reads.iter().copied().max_by_key(|(.., values)| values.len());
-            let (witness, step, order) = longest.unwrap_or_default();
-            let ordered = |value| Evidence { key, value, step, source: Some(witness) };
-            let seen: BTreeSet<Symbol> = order.iter().copied().collect();
-            if seen.len() < order.len() {
+            let (witness, statement_index, order) = longest.unwrap_or_default();
+            let order_evidence =
+                |value| Evidence { key, value, statement_index, premise_txn: Some(witness) };
+            let observed: BTreeSet<Symbol> = order.iter().copied().collect();
+            if observed.len() < order.len() {
                 self.report("duplicate-elements", |this| {
                     format!("list {} contains a duplicate element", this.symbol(key))
                 });
@@ -327,62 +349,69 @@ impl<'h> Analyzer<'h> {
             let writers: Vec<Option<u32>> =
                 order.iter().map(|value| self.writer(key, *value).map(|it| it.txn)).collect();
             for (pair, value) in writers.windows(2).zip(order.get(1..).unwrap_or_default()) {
-                if let [Some(before), Some(after)] = pair {
+                if let [Some(previous_writer), Some(next_writer)] = pair {
                     self.graph.add_edge_with_evidence(
-                        (*before, *after),
+                        (*previous_writer, *next_writer),
                         EdgeKind::Ww,
-                        ordered(*value),
+                        order_evidence(*value),
                     );
-                    self.check_dirty_update(key, *before, *after);
+                    self.check_dirty_update(key, *previous_writer, *next_writer);
                 }
             }
             // Unobserved appends follow all observed ones.
             let key_writes = appends.get(&key).map(Vec::as_slice).unwrap_or_default();
-            let mut unseen: Vec<u32> = key_writes
+            let mut unobserved_appenders: Vec<u32> = key_writes
                 .iter()
-                .filter(|(_, value)| !seen.contains(value))
+                .filter(|(_, value)| !observed.contains(value))
                 .map(|(txn, _)| *txn)
                 .collect();
-            unseen.dedup();
+            unobserved_appenders.dedup();
             let mut last_readers = Vec::new();
-            for (at, step, values) in reads {
+            for (txn_index, statement_index, values) in reads {
                 if !order.starts_with(values) {
                     self.report("incompatible-order", |this| {
                         format!(
                             "{} read list {} in an order incompatible with other reads",
-                            this.name(at),
+                            this.txn_name(txn_index),
                             this.symbol(key)
                         )
                     });
                     continue;
                 }
                 // Ignore the reader's own trailing appends.
-                let is_own_write = |index: &usize| writers[*index] == Some(at);
+                let is_own_write = |index: &usize| writers[*index] == Some(txn_index);
                 let length = (0..values.len())
                     .rev()
                     .find(|index| !is_own_write(index))
                     .map_or(0, |it| it + 1);
-                let (value, source) = length
+                let (value, premise_txn) = length
                     .checked_sub(1)
                     .map_or((ABSENT, None), |index| (values[index], writers[index]));
-                let read = Evidence { key, value, step, source };
-                if let Some(writer) = source {
-                    self.graph.add_edge_with_evidence((writer, at), EdgeKind::Wr, read);
+                let read = Evidence { key, value, statement_index, premise_txn };
+                if let Some(writer) = premise_txn {
+                    self.graph.add_edge_with_evidence((writer, txn_index), EdgeKind::Wr, read);
                 }
-                if key_writes.binary_search_by_key(&at, |(txn, _)| *txn).is_ok() {
-                    updates.push(((key, length as u32), at));
+                if key_writes.binary_search_by_key(&txn_index, |(txn, _)| *txn).is_ok() {
+                    updates.push(((key, length as u32), txn_index));
                 }
                 match writers.get(values.len()) {
                     Some(Some(next)) => {
-                        self.graph.add_edge_with_evidence((at, *next), EdgeKind::Rw, read);
+                        self.graph.add_edge_with_evidence((txn_index, *next), EdgeKind::Rw, read);
                     }
                     Some(None) => {}
-                    None => last_readers.push((at, read)),
+                    None => last_readers.push((txn_index, read)),
                 }
             }
-            let last =
-                writers.last().copied().flatten().map(|txn| (txn, ordered(order[order.len() - 1])));
-            self.add_unobserved_append_edges(key, (last, &last_readers), &unseen);
+            let last_writer = writers
+                .last()
+                .copied()
+                .flatten()
+                .map(|txn| (txn, order_evidence(order[order.len() - 1])));
+            self.add_unobserved_append_edges(
+                key,
+                (last_writer, &last_readers),
+                &unobserved_appenders,
+            );
         }
         self.check_lost_updates(updates);
     }
@@ -392,24 +421,25 @@ impl<'h> Analyzer<'h> {
     fn add_unobserved_append_edges(
         &mut self,
         key: Symbol,
-        (last, readers): (Option<ListPosition>, &[ListPosition]),
-        unseen: &[u32],
+        (last_writer, readers): (Option<ListPosition>, &[ListPosition]),
+        unobserved_appenders: &[u32],
     ) {
-        let from = readers.iter().map(|(at, read)| (*at, *read, EdgeKind::Rw));
-        let from = from.chain(last.map(|(at, read)| (at, read, EdgeKind::Ww)));
-        if readers.len().saturating_mul(unseen.len()) <= MAX_DIRECT_EDGES {
-            for (at, read, kind) in from {
-                for txn in unseen {
-                    self.graph.add_edge_with_evidence((at, *txn), kind, read);
+        let sources = readers.iter().map(|(txn_index, read)| (*txn_index, *read, EdgeKind::Rw));
+        let sources =
+            sources.chain(last_writer.map(|(txn_index, read)| (txn_index, read, EdgeKind::Ww)));
+        if readers.len().saturating_mul(unobserved_appenders.len()) <= MAX_DIRECT_EDGES {
+            for (txn_index, read, kind) in sources {
+                for txn in unobserved_appenders {
+                    self.graph.add_edge_with_evidence((txn_index, *txn), kind, read);
                 }
             }
             return;
         }
         let hub = self.graph.add_hub();
-        for (at, read, kind) in from {
-            self.graph.add_edge_with_evidence((at, hub), kind, read);
+        for (txn_index, read, kind) in sources {
+            self.graph.add_edge_with_evidence((txn_index, hub), kind, read);
         }
-        for txn in unseen {
+        for txn in unobserved_appenders {
             self.graph.add_edge((hub, *txn), EdgeKind::FromHub, key, ABSENT);
         }
     }
@@ -419,26 +449,32 @@ impl<'h> Analyzer<'h> {
         let mut readers: BTreeMap<(Symbol, Symbol), Vec<(u32, usize)>> = BTreeMap::new();
         let mut overwriters: BTreeMap<(Symbol, Symbol), Vec<u32>> = BTreeMap::new();
         let mut writers: BTreeMap<Symbol, Vec<u32>> = BTreeMap::new();
-        for (at, transaction) in self.committed_transactions() {
+        for (txn_index, transaction) in self.committed_transactions() {
             // Per key: the first value read, or `None` once the transaction has written the key.
-            let mut first: BTreeMap<Symbol, Option<Symbol>> = BTreeMap::new();
-            for (step, access) in transaction.accesses.iter().enumerate() {
+            let mut first_reads: BTreeMap<Symbol, Option<Symbol>> = BTreeMap::new();
+            for (statement_index, access) in transaction.accesses.iter().enumerate() {
                 match access {
-                    MicroOp::ReadRegister(key, value) if !first.contains_key(key) => {
-                        first.insert(*key, Some(*value));
-                        readers.entry((*key, *value)).or_default().push((at, step));
+                    MicroOp::ReadRegister { key, value } if !first_reads.contains_key(key) => {
+                        first_reads.insert(*key, Some(*value));
+                        readers
+                            .entry((*key, *value))
+                            .or_default()
+                            .push((txn_index, statement_index));
                     }
                     // A repeated read before any own write.
-                    MicroOp::ReadRegister(key, value) if first.get(key) != Some(&None) => {
-                        readers.entry((*key, *value)).or_default().push((at, step));
+                    MicroOp::ReadRegister { key, value } if first_reads.get(key) != Some(&None) => {
+                        readers
+                            .entry((*key, *value))
+                            .or_default()
+                            .push((txn_index, statement_index));
                     }
-                    MicroOp::Write(key, _) => {
-                        if let Some(value) = first.entry(*key).or_insert(None).take() {
-                            overwriters.entry((*key, value)).or_default().push(at);
+                    MicroOp::Write { key, .. } => {
+                        if let Some(value) = first_reads.entry(*key).or_insert(None).take() {
+                            overwriters.entry((*key, value)).or_default().push(txn_index);
                         }
                         let writers = writers.entry(*key).or_default();
-                        if writers.last() != Some(&at) {
-                            writers.push(at);
+                        if writers.last() != Some(&txn_index) {
+                            writers.push(txn_index);
                         }
                     }
                     _ => {}
@@ -446,45 +482,54 @@ impl<'h> Analyzer<'h> {
             }
         }
         let mut updates = Vec::new();
-        let mut before = BTreeMap::new();
+        let mut predecessors = BTreeMap::new();
         for ((key, value), readers) in readers {
             let writer = self.writer(key, value).filter(|_| value != ABSENT).map(|write| write.txn);
-            let mut next = overwriters.remove(&(key, value)).unwrap_or_default();
-            updates.extend(next.iter().map(|at| ((key, value.0), *at)));
-            let read = |step| Evidence { key, value, step, source: writer };
-            for (at, step) in &readers {
-                if let Some(writer) = writer {
-                    self.graph.add_edge_with_evidence((writer, *at), EdgeKind::Wr, read(*step));
-                }
-            }
-            for at in &next {
+            let mut next_writers = overwriters.remove(&(key, value)).unwrap_or_default();
+            updates.extend(next_writers.iter().map(|txn_index| ((key, value.0), *txn_index)));
+            let read =
+                |statement_index| Evidence { key, value, statement_index, premise_txn: writer };
+            for (txn_index, statement_index) in &readers {
                 if let Some(writer) = writer {
                     self.graph.add_edge_with_evidence(
-                        (writer, *at),
-                        EdgeKind::Ww,
-                        Evidence { source: Some(*at), ..read(0) },
+                        (writer, *txn_index),
+                        EdgeKind::Wr,
+                        read(*statement_index),
                     );
-                    self.check_dirty_update(key, writer, *at);
-                    if writer != *at {
-                        before.insert((key, *at), writer);
+                }
+            }
+            for txn_index in &next_writers {
+                if let Some(writer) = writer {
+                    self.graph.add_edge_with_evidence(
+                        (writer, *txn_index),
+                        EdgeKind::Ww,
+                        Evidence { premise_txn: Some(*txn_index), ..read(0) },
+                    );
+                    self.check_dirty_update(key, writer, *txn_index);
+                    if writer != *txn_index {
+                        predecessors.insert((key, *txn_index), writer);
                     }
                 }
             }
             // Every write follows the initial, absent version.
             if value == ABSENT {
-                next = writers.get(&key).cloned().unwrap_or_default();
+                next_writers = writers.get(&key).cloned().unwrap_or_default();
             }
-            if !next.is_empty() {
+            if !next_writers.is_empty() {
                 let hub = self.graph.add_hub();
-                for (at, step) in readers {
-                    self.graph.add_edge_with_evidence((at, hub), EdgeKind::Rw, read(step));
+                for (txn_index, statement_index) in readers {
+                    self.graph.add_edge_with_evidence(
+                        (txn_index, hub),
+                        EdgeKind::Rw,
+                        read(statement_index),
+                    );
                 }
-                for at in next {
-                    self.graph.add_edge((hub, at), EdgeKind::FromHub, key, value);
+                for txn_index in next_writers {
+                    self.graph.add_edge((hub, txn_index), EdgeKind::FromHub, key, value);
                 }
             }
         }
-        self.check_cyclic_versions(&before);
+        self.check_cyclic_versions(&predecessors);
         self.check_lost_updates(updates);
     }
 }

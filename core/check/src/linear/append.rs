@@ -27,29 +27,29 @@ impl AppendIndex {
     /// Indexes the appends among (effect, ID) pairs.
     pub(super) fn new(effects: impl Iterator<Item = (Effect, u32)>, symbols: &SymbolTable) -> Self {
         let text = |symbol: Symbol| symbols.text(symbol);
-        let mut all: Vec<(Symbol, u32)> = Vec::new();
+        let mut appends: Vec<(Symbol, u32)> = Vec::new();
         for (effect, appender) in effects {
             if let Effect::Append(suffix) = effect {
-                all.push((suffix, appender));
+                appends.push((suffix, appender));
             }
         }
-        all.sort_by(|one, two| (text(one.0), one.1).cmp(&(text(two.0), two.1)));
-        let mut found = Self::default();
-        for (at, (symbol, appender)) in (0..).zip(all) {
+        appends.sort_by(|left, right| (text(left.0), left.1).cmp(&(text(right.0), right.1)));
+        let mut append_index = Self::default();
+        for (index, (symbol, appender)) in (0..).zip(appends) {
             // Appending `ABSENT` is the same as appending the empty string.
-            if found.texts.last().is_none_or(|(last, _)| text(*last) != text(symbol)) {
-                found.texts.push((symbol, at));
-                found.lengths.push(text(symbol).len());
+            if append_index.texts.last().is_none_or(|(last, _)| text(*last) != text(symbol)) {
+                append_index.texts.push((symbol, index));
+                append_index.lengths.push(text(symbol).len());
             }
-            found.appenders.push(appender);
+            append_index.appenders.push(appender);
         }
-        found.lengths.sort();
-        found.lengths.dedup();
-        found
+        append_index.lengths.sort();
+        append_index.lengths.dedup();
+        append_index
     }
 
     /// Suffix lookups needed for this many values.
-    fn work(&self, values: usize) -> usize {
+    fn lookup_count(&self, values: usize) -> usize {
         values.saturating_mul(self.lengths.len())
     }
 
@@ -64,20 +64,21 @@ impl AppendIndex {
         let lengths =
             self.lengths.iter().filter(move |length| (min_len..=text.len()).contains(*length));
         lengths.flat_map(move |length| {
-            let (prefix, end) = text.split_at_checked(text.len() - length).unwrap_or((text, ""));
-            let appender = self.find(end, symbols).map_or(&[][..], |at| self.appenders_at(at));
+            let (prefix, suffix) = text.split_at_checked(text.len() - length).unwrap_or((text, ""));
+            let appender =
+                self.find(suffix, symbols).map_or(&[][..], |index| self.appenders_at(index));
             appender.iter().map(move |appender| (*appender, prefix))
         })
     }
 
-    fn find(&self, end: &str, symbols: &SymbolTable) -> Option<usize> {
-        let at = self.texts.partition_point(|(symbol, _)| symbols.text(*symbol) < end);
-        self.texts.get(at).filter(|(symbol, _)| symbols.text(*symbol) == end).map(|_| at)
+    fn find(&self, suffix: &str, symbols: &SymbolTable) -> Option<usize> {
+        let index = self.texts.partition_point(|(symbol, _)| symbols.text(*symbol) < suffix);
+        self.texts.get(index).filter(|(symbol, _)| symbols.text(*symbol) == suffix).map(|_| index)
     }
 
-    fn appenders_at(&self, at: usize) -> &[u32] {
-        let to = self.texts.get(at + 1).map_or(self.appenders.len(), |(_, to)| *to as usize);
-        &self.appenders[self.texts[at].1 as usize..to]
+    fn appenders_at(&self, index: usize) -> &[u32] {
+        let end = self.texts.get(index + 1).map_or(self.appenders.len(), |(_, end)| *end as usize);
+        &self.appenders[self.texts[index].1 as usize..end]
     }
 }
 
@@ -85,38 +86,38 @@ impl KeyHistory {
     /// Sorted pairs of an append class and a required state that it may produce.
     pub(super) fn append_producers(&mut self, symbols: &SymbolTable) -> Vec<(u32, StateId)> {
         let appends = AppendIndex::new(self.class_effects.iter().copied().zip(0..), symbols);
-        let mut found = Vec::new();
+        let mut producers = Vec::new();
         if appends.texts.is_empty() {
-            return found;
+            return producers;
         }
-        if appends.work(self.consumers.len()) > MAX_WORK {
+        if appends.lookup_count(self.consumers.len()) > MAX_WORK {
             self.producers_known = false;
-            return found;
+            return producers;
         }
         let written = self.directly_written(self.class_effects.iter());
         for state in 0..self.consumers.len() {
             let text =
                 self.space.text(state as StateId, symbols).filter(|_| self.consumers[state] > 0);
-            let mut all =
+            let mut candidates =
                 text.into_iter().flat_map(|text| appends.suffix_matches(text, symbols)).peekable();
-            while let Some((class, prefix)) = all.next() {
+            while let Some((class, prefix)) = candidates.next() {
                 // Feasibility matters only if there are several candidates.
-                let alone = all.peek().is_none()
-                    && found.last().is_none_or(|(_, it)| *it != state as StateId);
-                if alone || self.may_be_reachable(prefix, &appends, &written, symbols) {
-                    found.push((class, state as StateId));
+                let is_only_candidate = candidates.peek().is_none()
+                    && producers.last().is_none_or(|(_, it)| *it != state as StateId);
+                if is_only_candidate || self.may_be_reachable(prefix, &appends, &written, symbols) {
+                    producers.push((class, state as StateId));
                 }
             }
         }
-        found.sort();
-        found
+        producers.sort();
+        producers
     }
 
     /// Marks the states produced by a `Set` or `Swap`.
     fn directly_written<'a>(&self, effects: impl Iterator<Item = &'a Effect>) -> Vec<bool> {
         let mut written = alloc::vec![false; self.space.len()];
         for effect in effects {
-            if let Effect::Set(to) | Effect::Swap(_, to) = effect {
+            if let Effect::Set(to) | Effect::Swap { to, .. } = effect {
                 written[*to as usize] = true;
             }
         }
@@ -133,7 +134,8 @@ impl KeyHistory {
     ) -> bool {
         text.is_empty() || appends.suffix_matches(text, symbols).next().is_some() || {
             let state = self.space.prefix_state(text, symbols);
-            state == self.start || written.get(state as usize).is_some_and(|written| *written)
+            state == self.initial_state
+                || written.get(state as usize).is_some_and(|written| *written)
         }
     }
 
@@ -149,19 +151,19 @@ impl KeyHistory {
         let text = self.space.text(to, symbols)?;
         let is_unbound =
             |(appender, _): &(u32, &str)| matches!(effects[*appender as usize], Effect::Append(_));
-        let mut all = appends.suffix_matches(text, symbols).filter(is_unbound);
-        let mut only = all.next()?;
-        if let Some(second) = all.next() {
-            let mut feasible = [only, second].into_iter().chain(all);
+        let mut candidates = appends.suffix_matches(text, symbols).filter(is_unbound);
+        let mut candidate = candidates.next()?;
+        if let Some(second) = candidates.next() {
+            let mut feasible = [candidate, second].into_iter().chain(candidates);
             let mut feasible = feasible
                 .by_ref()
                 .filter(|it| self.may_be_reachable(it.1, appends, written, symbols));
-            only = feasible.next()?;
+            candidate = feasible.next()?;
             if feasible.next().is_some() {
                 return None;
             }
         }
-        let (appender, prefix) = only;
+        let (appender, prefix) = candidate;
         (!prefix.is_empty()).then(|| (appender as usize, self.space.prefix_state(prefix, symbols)))
     }
 
@@ -170,50 +172,53 @@ impl KeyHistory {
         let mut effects: Vec<Effect> = self.effects.clone();
         effects.extend(open.iter().map(|(_, _, effect)| *effect));
         let appends = AppendIndex::new(effects.iter().copied().zip(0..), symbols);
-        if appends.work(self.space.len()) > MAX_WORK {
+        if appends.lookup_count(self.space.len()) > MAX_WORK {
             return true;
         }
         let written = self.directly_written(effects.iter());
-        let mut known = written.clone();
-        known[self.start as usize] = true;
+        let mut resolved = written.clone();
+        resolved[self.initial_state as usize] = true;
         let required: Vec<StateId> =
             self.effects.iter().filter_map(|effect| effect.required_state()).collect();
         for mut to in required {
-            while !core::mem::replace(&mut known[to as usize], true) {
-                let Some((at, from)) =
+            while !core::mem::replace(&mut resolved[to as usize], true) {
+                let Some((index, from)) =
                     self.unique_appender(to, &effects, (&appends, &written), symbols)
                 else {
                     break;
                 };
-                effects[at] = Effect::Swap(from, to);
-                known.resize(self.space.len(), false);
+                effects[index] = Effect::Swap { from, to };
+                resolved.resize(self.space.len(), false);
                 to = from;
             }
         }
         let is_unbound =
             |appender: &&u32| matches!(effects[**appender as usize], Effect::Append(_));
-        let longest = appends.lengths.last().copied().unwrap_or(0);
-        let pieces = self.space.distinct_suffixes(symbols, longest);
+        let max_suffix_len = appends.lengths.last().copied().unwrap_or(0);
+        let fragments = self.space.distinct_suffixes(symbols, max_suffix_len);
         let mut unobserved = Vec::new();
         let mut any_unbound = false;
-        for at in 0..appends.texts.len() {
-            let text = symbols.text(appends.texts[at].0).as_bytes();
+        for index in 0..appends.texts.len() {
+            let text = symbols.text(appends.texts[index].0).as_bytes();
             let previous_len = unobserved.len();
-            unobserved.extend(appends.appenders_at(at).iter().filter(is_unbound).copied());
-            let occurs = |piece: &&[u8]| {
-                let mut windows = piece.windows(text.len().max(1));
+            unobserved.extend(appends.appenders_at(index).iter().filter(is_unbound).copied());
+            let occurs = |fragment: &&[u8]| {
+                let mut windows = fragment.windows(text.len().max(1));
                 windows.any(|window| window.first() == text.first() && window == text)
             };
-            if unobserved.len() > previous_len && (text.is_empty() || pieces.iter().any(occurs)) {
+            if unobserved.len() > previous_len && (text.is_empty() || fragments.iter().any(occurs))
+            {
                 unobserved.truncate(previous_len);
                 any_unbound = true;
             }
         }
-        for at in unobserved {
-            effects[at as usize] = Effect::Set(UNOBSERVED);
+        for index in unobserved {
+            effects[index as usize] = Effect::Set(UNOBSERVED);
         }
-        for (effect, (_, _, it)) in effects.split_off(self.effects.len()).into_iter().zip(open) {
-            *it = effect;
+        for (effect, (_, _, open_effect)) in
+            effects.split_off(self.effects.len()).into_iter().zip(open)
+        {
+            *open_effect = effect;
         }
         self.effects = effects;
         any_unbound
@@ -227,24 +232,24 @@ mod tests {
 
     /// Builds a history of concurrent puts (`p`), appends (`a`) and gets (`g`).
     fn key_history(ops: &[(char, &str)]) -> (KeyHistory, SymbolTable) {
-        let mut record = HistoryRecorder::new(None);
+        let mut recorder = HistoryRecorder::new(None);
         let names: Vec<&str> = ["c0", "c1", "c2", "c3", "c4"].into_iter().take(ops.len()).collect();
-        let key = record.intern("x");
+        let key = recorder.intern("x");
         for (name, (verb, text)) in names.iter().zip(ops) {
-            let symbol = record.intern(text);
+            let symbol = recorder.intern(text);
             let input = match verb {
                 'p' => Input::Put(symbol),
                 'a' => Input::Append(symbol),
                 _ => Input::Get,
             };
-            record.call(name, key, input, 0).expect("client should be idle");
+            recorder.call(name, key, input, 0).expect("client should be idle");
         }
         for (name, (verb, text)) in names.iter().zip(ops) {
-            let symbol = record.intern(text);
+            let symbol = recorder.intern(text);
             let output = if *verb == 'g' { Output::Found(symbol) } else { Output::Done };
-            record.complete(name, output, 0).expect("call should be pending");
+            recorder.complete(name, output, 0).expect("call should be pending");
         }
-        let history = record.into_history();
+        let history = recorder.into_history();
         let operations: Vec<u32> = (0..ops.len() as u32).collect();
         (KeyHistory::new(&history, key, &operations, OPEN), history.symbols)
     }
@@ -253,12 +258,12 @@ mod tests {
     fn unique_append_becomes_swap() {
         let ops = [('p', "5."), ('a', "7."), ('a', "17."), ('a', "9."), ('g', "5.17.7.")];
         let (mut key_history, symbols) = key_history(&ops);
-        let [five, more, all] =
+        let [after_put, after_first_append, after_second_append] =
             ["5.", "5.17.", "5.17.7."].map(|text| key_history.space.prefix_state(text, &symbols));
         let expected = [
-            Effect::Set(five),
-            Effect::Swap(more, all),
-            Effect::Swap(five, more),
+            Effect::Set(after_put),
+            Effect::Swap { from: after_first_append, to: after_second_append },
+            Effect::Swap { from: after_put, to: after_first_append },
             Effect::Set(UNOBSERVED),
         ];
         assert_eq!(key_history.effects[..4], expected);

@@ -37,16 +37,16 @@ pub(super) struct Explainer {
     returns: Vec<(u32, u32)>,
     low: usize,
     high: usize,
-    stage: Stage,
+    phase: Phase,
     search: Option<PartitionSearch>,
-    memory: usize,
+    max_memory_words: usize,
     work: u64,
     /// A shrink probe exceeded its budget, so the result may not be minimal.
     inconclusive: bool,
 }
 
 #[derive(Clone, Debug)]
-enum Stage {
+enum Phase {
     /// Looks for the culprit between `low` and `high`.
     Bisect,
     /// Linearizes the history up to the culprit.
@@ -66,18 +66,19 @@ impl Explainer {
         history: &History,
         keys: &[Symbol],
         operations: &[u32],
-        memory: usize,
+        max_memory_words: usize,
     ) -> Self {
-        let operation = |at: u32| &history.operations[at as usize];
-        let returned = operations.iter().filter(|at| {
-            operation(**at).return_time != OPEN && operation(**at).output != Output::Failed
+        let operation = |op_index: u32| &history.operations[op_index as usize];
+        let returned = operations.iter().filter(|op_index| {
+            operation(**op_index).return_time != OPEN
+                && operation(**op_index).output != Output::Failed
         });
         let mut returns: Vec<(u32, u32)> =
-            returned.map(|at| (operation(*at).return_time, *at)).collect();
+            returned.map(|op_index| (operation(*op_index).return_time, *op_index)).collect();
         returns.sort();
         let violation = Violation {
             keys: keys.to_vec(),
-            culprit: returns.last().map_or(0, |(_, at)| *at),
+            culprit: returns.last().map_or(0, |(_, op_index)| *op_index),
             order: Vec::new(),
             counterexample: operations.to_vec(),
             is_minimal: false,
@@ -89,9 +90,9 @@ impl Explainer {
             returns,
             low: 0,
             high,
-            stage: Stage::Bisect,
+            phase: Phase::Bisect,
             search: None,
-            memory,
+            max_memory_words,
             work: 0,
             inconclusive: false,
         }
@@ -102,7 +103,7 @@ impl Explainer {
     }
 
     pub(super) fn is_done(&self) -> bool {
-        matches!(self.stage, Stage::Done)
+        matches!(self.phase, Phase::Done)
     }
 
     pub(super) fn work(&self) -> u64 {
@@ -110,69 +111,81 @@ impl Explainer {
     }
 
     pub(super) fn advance(&mut self, history: &History, work: u64) {
-        let until = self.work.saturating_add(work);
-        while self.work < until && !self.is_done() {
+        let work_limit = self.work.saturating_add(work);
+        while self.work < work_limit && !self.is_done() {
             if self.search.is_none() && !self.start_probe(history) {
                 continue;
             }
             let Some(search) = self.search.as_mut() else { continue };
-            let before = search.work();
-            let outcome =
-                search.advance(history, until.saturating_sub(self.work).clamp(1, MAX_PROBE_WORK));
-            self.work += search.work() - before + 1;
+            let work_before = search.work();
+            let outcome = search
+                .advance(history, work_limit.saturating_sub(self.work).clamp(1, MAX_PROBE_WORK));
+            self.work += search.work() - work_before + 1;
             if outcome.is_none() && search.work() < MAX_PROBE_WORK && self.work < MAX_WORK {
                 continue;
             }
-            let found = (outcome == Some(SearchOutcome::Linearizable)).then(|| search.order());
+            let linearization =
+                (outcome == Some(SearchOutcome::Linearizable)).then(|| search.order());
             self.search = None;
             self.inconclusive |= !matches!(
                 outcome,
                 Some(SearchOutcome::Linearizable | SearchOutcome::NotLinearizable)
-            ) && matches!(self.stage, Stage::Shrink(_));
-            self.finish_probe(history, outcome == Some(SearchOutcome::NotLinearizable), found);
+            ) && matches!(self.phase, Phase::Shrink(_));
+            self.finish_probe(
+                history,
+                outcome == Some(SearchOutcome::NotLinearizable),
+                linearization,
+            );
         }
     }
 
     /// Returns false if it advanced the phase instead of starting a search.
     fn start_probe(&mut self, history: &History) -> bool {
         let exhausted = self.work >= MAX_WORK;
-        let probe = match &mut self.stage {
-            Stage::Bisect if self.high - self.low > 1 && !exhausted => {
-                let until = self.returns[(self.low + self.high) / 2 - 1].0;
-                Some((self.operations.clone(), until))
+        let probe = match &mut self.phase {
+            Phase::Bisect if self.high - self.low > 1 && !exhausted => {
+                let cutoff_time = self.returns[(self.low + self.high) / 2 - 1].0;
+                Some((self.operations.clone(), cutoff_time))
             }
-            Stage::Bisect => {
+            Phase::Bisect => {
                 self.violation.culprit = self.returns[self.high - 1].1;
-                self.stage = Stage::FindPrefix;
+                self.phase = Phase::FindPrefix;
                 None
             }
-            Stage::FindPrefix => {
-                let until = self.high.checked_sub(2).map_or(0, |before| self.returns[before].0);
-                Some((self.operations.clone(), until))
+            Phase::FindPrefix => {
+                let cutoff_time =
+                    self.high.checked_sub(2).map_or(0, |previous| self.returns[previous].0);
+                Some((self.operations.clone(), cutoff_time))
             }
-            Stage::Shrink(shrinker) => {
-                let until = self.returns[self.high - 1].0;
+            Phase::Shrink(shrinker) => {
+                let cutoff_time = self.returns[self.high - 1].0;
                 match shrinker.next_candidate(history).filter(|_| !exhausted) {
-                    Some(candidate) => Some((candidate, until)),
+                    Some(candidate) => Some((candidate, cutoff_time)),
                     None => {
                         self.violation.is_minimal = !exhausted && !self.inconclusive;
-                        self.stage = Stage::Done;
+                        self.phase = Phase::Done;
                         None
                     }
                 }
             }
-            Stage::Done => None,
+            Phase::Done => None,
         };
-        let Some((operations, until)) = probe else { return false };
+        let Some((operations, cutoff_time)) = probe else { return false };
         self.work += operations.len() as u64;
         let keys = &self.violation.keys;
-        self.search = Some(PartitionSearch::new(history, keys, &operations, until, self.memory));
+        self.search = Some(PartitionSearch::new(
+            history,
+            keys,
+            &operations,
+            cutoff_time,
+            self.max_memory_words,
+        ));
         true
     }
 
-    fn finish_probe(&mut self, history: &History, violated: bool, found: Option<Vec<u32>>) {
-        match &mut self.stage {
-            Stage::Bisect => {
+    fn finish_probe(&mut self, history: &History, violated: bool, linearization: Option<Vec<u32>>) {
+        match &mut self.phase {
+            Phase::Bisect => {
                 let middle = (self.low + self.high) / 2;
                 if violated {
                     self.high = middle;
@@ -180,19 +193,20 @@ impl Explainer {
                     self.low = middle;
                 }
             }
-            Stage::FindPrefix => {
-                self.violation.order = found.unwrap_or_default();
-                let until = self.returns[self.high - 1].0;
+            Phase::FindPrefix => {
+                self.violation.order = linearization.unwrap_or_default();
+                let cutoff_time = self.returns[self.high - 1].0;
                 let Violation { keys, culprit, .. } = &self.violation;
-                let shrinker = Shrinker::new(history, keys, &self.operations, until, *culprit);
+                let shrinker =
+                    Shrinker::new(history, keys, &self.operations, cutoff_time, *culprit);
                 self.violation.counterexample = shrinker.remaining().to_vec();
-                self.stage = Stage::Shrink(shrinker);
+                self.phase = Phase::Shrink(shrinker);
             }
-            Stage::Shrink(shrinker) => {
+            Phase::Shrink(shrinker) => {
                 shrinker.record_result(violated);
                 self.violation.counterexample = shrinker.remaining().to_vec();
             }
-            Stage::Done => {}
+            Phase::Done => {}
         }
     }
 }

@@ -26,10 +26,16 @@ pub(super) enum Effect {
     /// A blind write.
     Set(StateId),
     /// Legal only in state `from`; produces state `to`.
-    Swap(StateId, StateId),
+    Swap {
+        from: StateId,
+        to: StateId,
+    },
     Append(Symbol),
     /// A write that is legal only at this version.
-    PutAt(u32, Symbol),
+    PutIfVersion {
+        version: u32,
+        value: Symbol,
+    },
     /// Batch steps that reduce to none of the above; indexes `KeyHistory::sequences`.
     Sequence(u32),
 }
@@ -50,7 +56,7 @@ impl Effect {
     /// The only state in which the effect is legal, if there is just one.
     pub(super) fn required_state(self) -> Option<StateId> {
         match self {
-            Self::Expect(state) | Self::Swap(state, _) => Some(state),
+            Self::Expect(state) | Self::Swap { from: state, .. } => Some(state),
             _ => None,
         }
     }
@@ -65,7 +71,7 @@ pub(super) type OpenOp = (u32, u32, Effect);
 /// One key's operations. Each completed operation has a row, in call order.
 #[derive(Clone, Debug)]
 pub(super) struct KeyHistory {
-    pub(super) start: StateId,
+    pub(super) initial_state: StateId,
     pub(super) rows: OperationTable,
     /// Indexed by row.
     pub(super) effects: Vec<Effect>,
@@ -93,43 +99,49 @@ pub(super) struct KeyHistory {
 }
 
 impl KeyHistory {
-    /// Projects `operations`, given in call order, onto `key`. Operations that return after `until`
+    /// Projects `operations`, given in call order, onto `key`. Operations that return after `cutoff_time`
     /// count as open.
-    pub(super) fn new(history: &History, key: Symbol, operations: &[u32], until: u32) -> Self {
-        let (mut key_history, mut open) = Self::draft(history, key, operations, until);
-        let useful = key_history.useful_states(&open);
-        open.retain(|(_, _, effect)| !key_history.is_useless(*effect, &useful));
-        key_history.finish(&open, history);
+    pub(super) fn new(
+        history: &History,
+        key: Symbol,
+        operations: &[u32],
+        cutoff_time: u32,
+    ) -> Self {
+        let (mut key_history, mut open_ops) =
+            Self::compile_completed(history, key, operations, cutoff_time);
+        let useful = key_history.useful_states(&open_ops);
+        open_ops.retain(|(_, _, effect)| !key_history.can_omit(*effect, &useful));
+        key_history.finish(&open_ops, history);
         key_history
     }
 
     /// Compiles the completed operations. The open ones are returned for filtering before `finish`.
-    pub(super) fn draft(
+    pub(super) fn compile_completed(
         history: &History,
         key: Symbol,
         operations: &[u32],
-        until: u32,
+        cutoff_time: u32,
     ) -> (Self, Vec<OpenOp>) {
         let symbols = &history.symbols;
-        let truncate = |at: &u32| {
-            let mut operation = history.operations[*at as usize];
-            if operation.return_time > until && operation.output != Output::Failed {
+        let truncate = |index: &u32| {
+            let mut operation = history.operations[*index as usize];
+            if operation.return_time > cutoff_time && operation.output != Output::Failed {
                 (operation.return_time, operation.output) = (OPEN, Output::Unknown);
             }
-            (operation.call_time <= until && operation.output != Output::Failed)
-                .then_some((*at, operation))
+            (operation.call_time <= cutoff_time && operation.output != Output::Failed)
+                .then_some((*index, operation))
         };
         let rows = || operations.iter().filter_map(truncate);
         let versioned = rows().any(|(_, operation)| {
-            matches!(operation.input, Input::PutAt(..))
-                || matches!(operation.output, Output::FoundAt(..))
+            matches!(operation.input, Input::PutIfVersion { .. })
+                || matches!(operation.output, Output::FoundVersioned { .. })
         });
         let mut observed = Vec::new();
         let mut has_appends = false;
         for (_, operation) in rows() {
             for access in history.accesses_of(&operation).filter(|access| access.key == key) {
                 match access.input {
-                    Input::Cas(from, _) => observed.push(from),
+                    Input::Cas { expected: from, .. } => observed.push(from),
                     Input::Append(_) => has_appends = true,
                     _ => {}
                 }
@@ -139,7 +151,7 @@ impl KeyHistory {
             }
         }
         let mut key_history = Self {
-            start: MISSING,
+            initial_state: MISSING,
             rows: OperationTable::default(),
             effects: Vec::new(),
             class_effects: Vec::new(),
@@ -154,44 +166,50 @@ impl KeyHistory {
             has_appends,
             space: StateSpace::new(observed, symbols),
         };
-        key_history.start = match versioned {
+        key_history.initial_state = match versioned {
             true => key_history.space.version(0, history.initial_value),
             false => key_history.space.value_state(history.initial_value, symbols),
         };
-        let mut open = Vec::new();
-        for (at, operation) in rows() {
+        let mut open_ops = Vec::new();
+        for (index, operation) in rows() {
             let accesses = history.accesses_of(&operation).filter(|access| access.key == key);
             let Some(effect) = key_history.net_effect(accesses, history) else { continue };
             if operation.is_open() {
-                open.push((at, operation.call_time, effect));
+                open_ops.push((index, operation.call_time, effect));
             } else {
                 key_history.effects.push(effect);
-                key_history.rows.push(at, operation.call_time, operation.return_time);
+                key_history.rows.push(index, operation.call_time, operation.return_time);
             }
         }
         key_history.producers_known = key_history.sequences.is_empty();
         // A sequential history has one candidate order, so there is nothing to prune.
-        if has_appends && key_history.producers_known && !key_history.is_sequential(&open) {
-            key_history.has_appends = key_history.bind_appends(&mut open, symbols);
+        if has_appends && key_history.producers_known && !key_history.is_sequential(&open_ops) {
+            key_history.has_appends = key_history.bind_appends(&mut open_ops, symbols);
         }
-        (key_history, open)
+        (key_history, open_ops)
     }
 
     /// Adds the open operations and returns their classes.
-    pub(super) fn finish(&mut self, open: &[OpenOp], history: &History) -> Vec<u32> {
-        let all = self.effects.iter().copied().chain(open.iter().map(|(_, _, effect)| *effect));
-        let open_calls = open.iter().map(|(operation, call, _)| (*operation, *call));
+    pub(super) fn finish(&mut self, open_ops: &[OpenOp], history: &History) -> Vec<u32> {
+        let all_effects =
+            self.effects.iter().copied().chain(open_ops.iter().map(|(_, _, effect)| *effect));
+        let open_calls = open_ops.iter().map(|(operation, call, _)| (*operation, *call));
         let classes;
-        (self.class_effects, classes) = self.rows.classify(all.collect(), open_calls);
+        (self.class_effects, classes) = self.rows.classify(all_effects.collect(), open_calls);
         self.count_dependencies(history);
-        self.find_dead_write_candidates(open);
+        self.find_dead_write_candidates(open_ops);
         classes
     }
 
-    fn is_sequential(&self, open: &[OpenOp]) -> bool {
-        let nexts = self.rows.calls.iter().skip(1);
-        open.is_empty()
-            && self.rows.returns.iter().zip(nexts).all(|(return_time, call)| return_time < call)
+    fn is_sequential(&self, open_ops: &[OpenOp]) -> bool {
+        let next_calls = self.rows.call_times.iter().skip(1);
+        open_ops.is_empty()
+            && self
+                .rows
+                .return_times
+                .iter()
+                .zip(next_calls)
+                .all(|(return_time, call)| return_time < call)
     }
 
     /// The combined effect of an operation's accesses; `None` if they neither write nor observe.
@@ -205,39 +223,39 @@ impl KeyHistory {
         let mut sequence = Vec::new();
         for access in [first, second].into_iter().chain(accesses) {
             let Some(mut effect) = self.effect_of(access, history) else { continue };
-            let compares = matches!(access.input, Input::Cas(..));
+            let is_comparison = matches!(access.input, Input::Cas { .. });
             // A CAS from a value to itself still overwrites the batch's earlier writes.
             match (access.output, effect) {
-                (Output::Done | Output::Unknown, Effect::Expect(state)) if compares => {
-                    effect = Effect::Swap(state, state);
+                (Output::Done | Output::Unknown, Effect::Expect(state)) if is_comparison => {
+                    effect = Effect::Swap { from: state, to: state };
                 }
                 _ => {}
             }
-            sequence.push((compares, effect));
+            sequence.push((is_comparison, effect));
         }
         (!sequence.is_empty()).then(|| self.compose(sequence, history))
     }
 
     /// Reduces batch steps to a simple effect where possible.
     fn compose(&mut self, sequence: Vec<BatchStep>, history: &History) -> Effect {
-        let changes = |step: &BatchStep| !step.1.is_read_only();
-        let first_write = sequence.iter().position(changes).unwrap_or(sequence.len());
-        let precondition = |(at, step): (usize, &BatchStep)| {
-            step.1.required_state().filter(|_| step.0 || at < first_write)
+        let is_write = |step: &BatchStep| !step.1.is_read_only();
+        let first_write = sequence.iter().position(is_write).unwrap_or(sequence.len());
+        let precondition = |(index, step): (usize, &BatchStep)| {
+            step.1.required_state().filter(|_| step.0 || index < first_write)
         };
         if let Some(before) = sequence.iter().enumerate().find_map(precondition) {
             return match self.apply_sequence(&sequence, before, history) {
                 None => Effect::Impossible,
                 Some(after) if after == before => Effect::Expect(before),
-                Some(after) => Effect::Swap(before, after),
+                Some(after) => Effect::Swap { from: before, to: after },
             };
         }
         // After a blind write, the prior state is irrelevant.
         let first_set = sequence.iter().position(|step| matches!(step.1, Effect::Set(_)));
-        let blind =
+        let only_appends =
             |steps: &[BatchStep]| steps.iter().all(|step| matches!(step.1, Effect::Append(_)));
-        let compares = sequence.iter().any(|step| step.0);
-        if !compares && first_set.is_some_and(|at| blind(&sequence[..at])) {
+        let has_comparison = sequence.iter().any(|step| step.0);
+        if !has_comparison && first_set.is_some_and(|index| only_appends(&sequence[..index])) {
             return self
                 .apply_sequence(&sequence, UNOBSERVED, history)
                 .map_or(Effect::Impossible, Effect::Set);
@@ -254,10 +272,10 @@ impl KeyHistory {
         history: &History,
     ) -> Option<StateId> {
         let mut state = before;
-        for (compares, effect) in sequence {
+        for (is_comparison, effect) in sequence {
             match effect {
-                Effect::Swap(from, to) => state = (*from == before).then_some(*to)?,
-                effect if *compares => {
+                Effect::Swap { from, to } => state = (*from == before).then_some(*to)?,
+                effect if *is_comparison => {
                     self.step(before, *effect, history)?;
                 }
                 effect => state = self.step(state, *effect, history)?,
@@ -271,32 +289,37 @@ impl KeyHistory {
         let symbols = &history.symbols;
         let space = &mut self.space;
         Some(match (access.input, access.output) {
-            (Input::Transaction(_) | Input::Batch(..), _) | (Input::Get, Output::Unknown) => {
+            (Input::Transaction(_) | Input::Batch { .. }, _) | (Input::Get, Output::Unknown) => {
                 return None;
             }
             (Input::Get, Output::Found(found)) => Effect::Expect(space.value_state(found, symbols)),
-            (Input::Get, Output::FoundAt(version, found)) => {
+            (Input::Get, Output::FoundVersioned { version, value: found }) => {
                 Effect::Expect(space.version(version, found))
             }
             (Input::Get, _) => Effect::Impossible,
             (Input::Put(value), _) => Effect::Set(space.value_state(value, symbols)),
             (Input::Delete, _) => Effect::Set(MISSING),
             (Input::Append(suffix), _) => Effect::Append(suffix),
-            (Input::Cas(from, _), Output::Mismatch) => {
+            (Input::Cas { expected: from, .. }, Output::Mismatch) => {
                 Effect::ExpectNot(space.value_state(from, symbols))
             }
-            (Input::Cas(from, _), Output::Found(found)) if found == from => Effect::Impossible,
-            (Input::Cas(..), Output::Found(found)) => {
+            (Input::Cas { expected: from, .. }, Output::Found(found)) if found == from => {
+                Effect::Impossible
+            }
+            (Input::Cas { .. }, Output::Found(found)) => {
                 Effect::Expect(space.value_state(found, symbols))
             }
-            (Input::Cas(from, to), _) if from == to => {
+            (Input::Cas { expected: from, new: to }, _) if from == to => {
                 Effect::Expect(space.value_state(from, symbols))
             }
-            (Input::Cas(from, to), _) => {
-                Effect::Swap(space.value_state(from, symbols), space.value_state(to, symbols))
+            (Input::Cas { expected: from, new: to }, _) => Effect::Swap {
+                from: space.value_state(from, symbols),
+                to: space.value_state(to, symbols),
+            },
+            (Input::PutIfVersion { version, .. }, Output::Mismatch) => {
+                Effect::ExpectNotVersion(version)
             }
-            (Input::PutAt(version, _), Output::Mismatch) => Effect::ExpectNotVersion(version),
-            (Input::PutAt(version, value), _) => Effect::PutAt(version, value),
+            (Input::PutIfVersion { version, value }, _) => Effect::PutIfVersion { version, value },
         })
     }
 
@@ -307,9 +330,9 @@ impl KeyHistory {
     }
 
     /// Marks the states that may enable some operation.
-    pub(super) fn useful_states(&self, open: &[OpenOp]) -> Vec<bool> {
+    pub(super) fn useful_states(&self, open_ops: &[OpenOp]) -> Vec<bool> {
         let mut useful = alloc::vec![self.has_negative_reads(); self.space.len()];
-        for effect in self.effects.iter().chain(open.iter().map(|(_, _, effect)| effect)) {
+        for effect in self.effects.iter().chain(open_ops.iter().map(|(_, _, effect)| effect)) {
             if let Some(state) = effect.required_state() {
                 useful[state as usize] = true;
             }
@@ -319,9 +342,9 @@ impl KeyHistory {
 
     /// Whether an open operation can always be omitted: it is read-only or writes an unobserved
     /// value.
-    pub(super) fn is_useless(&self, effect: Effect, useful: &[bool]) -> bool {
+    pub(super) fn can_omit(&self, effect: Effect, useful: &[bool]) -> bool {
         match effect {
-            Effect::Set(to) | Effect::Swap(_, to) => {
+            Effect::Set(to) | Effect::Swap { to, .. } => {
                 !useful[to as usize] && (!self.has_appends || to == UNOBSERVED)
             }
             effect => effect.is_read_only(),
@@ -329,10 +352,10 @@ impl KeyHistory {
     }
 
     /// With negative reads any write may matter, so none is dead.
-    fn find_dead_write_candidates(&mut self, open: &[OpenOp]) {
+    fn find_dead_write_candidates(&mut self, open_ops: &[OpenOp]) {
         let has_negative_reads = self.has_negative_reads();
         let mut compared = alloc::vec![false; self.space.len()];
-        for state in open.iter().filter_map(|(_, _, effect)| effect.required_state()) {
+        for state in open_ops.iter().filter_map(|(_, _, effect)| effect.required_state()) {
             compared[state as usize] = true;
         }
         let is_candidate = |effect: &Effect| match effect {
@@ -347,7 +370,7 @@ impl KeyHistory {
     fn count_dependencies(&mut self, history: &History) {
         // Intern versioned states before sizing the per-state vectors.
         for class in 0..self.class_effects.len() {
-            if let Effect::PutAt(version, value) = self.class_effects[class] {
+            if let Effect::PutIfVersion { version, value } = self.class_effects[class] {
                 self.space.version(version.saturating_add(1), value);
             }
         }
@@ -361,17 +384,18 @@ impl KeyHistory {
         for class in 0..self.class_effects.len() {
             self.produced_offsets.push(self.produced_states.len() as u32);
             match self.class_effects[class] {
-                Effect::Set(to) | Effect::Swap(_, to) => self.produced_states.push(to),
-                Effect::PutAt(version, value) => {
+                Effect::Set(to) | Effect::Swap { to, .. } => self.produced_states.push(to),
+                Effect::PutIfVersion { version, value } => {
                     let to = self.space.version(version.saturating_add(1), value);
                     self.produced_states.push(to);
                 }
                 Effect::Append(_) => {
-                    let from = append_producers.partition_point(|(one, _)| (*one as usize) < class);
-                    let of_class = append_producers[from..]
+                    let from = append_producers
+                        .partition_point(|(producer_class, _)| (*producer_class as usize) < class);
+                    let class_entries = append_producers[from..]
                         .iter()
-                        .take_while(|(one, _)| *one as usize == class);
-                    self.produced_states.extend(of_class.map(|(_, state)| *state));
+                        .take_while(|(producer_class, _)| *producer_class as usize == class);
+                    self.produced_states.extend(class_entries.map(|(_, state)| *state));
                 }
                 _ => {}
             }
@@ -379,16 +403,16 @@ impl KeyHistory {
         self.produced_offsets.push(self.produced_states.len() as u32);
         self.producers = alloc::vec![0; self.space.len()];
         let groups = self.rows.groups.iter();
-        let members = groups.map(|group| (group.class, group.calls.len() as u32));
+        let members = groups.map(|group| (group.class, group.call_times.len() as u32));
         let rows = self.rows.classes.iter().map(|class| (*class, 1));
-        for (class, times) in rows.chain(members) {
+        for (class, op_count) in rows.chain(members) {
             let (from, to) =
                 (self.produced_offsets[class as usize], self.produced_offsets[class as usize + 1]);
             for state in &self.produced_states[from as usize..to as usize] {
-                self.producers[*state as usize] += times;
+                self.producers[*state as usize] += op_count;
             }
             if self.class_effects[class as usize].may_reset() {
-                self.resets += times;
+                self.resets += op_count;
             }
         }
     }
@@ -408,9 +432,9 @@ impl KeyHistory {
             Effect::ExpectNotVersion(version) => self.space.version_of(state) != version,
             Effect::Impossible
             | Effect::Set(_)
-            | Effect::Swap(..)
+            | Effect::Swap { .. }
             | Effect::Append(_)
-            | Effect::PutAt(..)
+            | Effect::PutIfVersion { .. }
             | Effect::Sequence(_) => false,
         }
     }
@@ -430,14 +454,14 @@ impl KeyHistory {
             }
             Effect::Impossible => None,
             Effect::Set(to) => Some(to),
-            Effect::Swap(from, to) => (from == state).then_some(to),
+            Effect::Swap { from, to } => (from == state).then_some(to),
             Effect::Append(suffix) => Some(self.space.append(state, suffix, &history.symbols)),
-            Effect::PutAt(version, value) => (self.space.version_of(state) == version)
+            Effect::PutIfVersion { version, value } => (self.space.version_of(state) == version)
                 .then(|| self.space.version(version.saturating_add(1), value)),
-            Effect::Sequence(at) => {
-                let sequence = core::mem::take(&mut self.sequences[at as usize]);
+            Effect::Sequence(index) => {
+                let sequence = core::mem::take(&mut self.sequences[index as usize]);
                 let after = self.apply_sequence(&sequence, state, history);
-                self.sequences[at as usize] = sequence;
+                self.sequences[index as usize] = sequence;
                 after
             }
         }

@@ -30,7 +30,7 @@ pub(super) struct Memo {
     /// Open-addressing table keyed by frontier, state and holes: fingerprint and newest record.
     table: Vec<(u32, ConfigId)>,
     occupied: usize,
-    limit: usize,
+    max_words: usize,
 }
 
 // Offsets of the header fields within a record.
@@ -47,16 +47,17 @@ pub(super) fn hole_hash(hole: u32) -> u64 {
 }
 
 impl Memo {
-    /// `limit` is in 32-bit words.
-    pub(super) fn new(limit: usize) -> Self {
-        Self { words: Vec::new(), table: alloc::vec![(0, NONE); 64], occupied: 0, limit }
+    /// `max_words` is in 32-bit words.
+    pub(super) fn new(max_words: usize) -> Self {
+        Self { words: Vec::new(), table: alloc::vec![(0, NONE); 64], occupied: 0, max_words }
     }
 
     /// Returns the frontier, state and holes.
     pub(super) fn read(&self, config: ConfigId) -> (u32, StateId, &[u32]) {
-        let at = config as usize;
-        let holes = &self.words[at + HEADER_WORDS..at + HEADER_WORDS + self.words[at + HOLE_COUNT] as usize];
-        (self.words[at + FRONTIER], self.words[at + STATE], holes)
+        let offset = config as usize;
+        let holes = &self.words[offset + HEADER_WORDS
+            ..offset + HEADER_WORDS + self.words[offset + HOLE_COUNT] as usize];
+        (self.words[offset + FRONTIER], self.words[offset + STATE], holes)
     }
 
     /// Memory used, in 32-bit words.
@@ -70,7 +71,7 @@ impl Memo {
         &mut self,
         (frontier, state, holes): (u32, StateId, &[u32]),
         holes_hash: u64,
-        used: &[u32],
+        use_counts: &[u32],
         external_words: usize,
         work: &mut u64,
     ) -> MemoInsert {
@@ -78,35 +79,37 @@ impl Memo {
         let fingerprint = (hash >> 32) as u32;
         let mask = self.table.len() - 1;
         let mut slot = fingerprint as usize & mask;
-        let mut first = NONE;
+        let mut chain_head = NONE;
         while self.table[slot].1 != NONE {
-            let (other, at) = self.table[slot];
-            if other == fingerprint && self.read(at) == (frontier, state, holes) {
-                first = at;
+            let (slot_fingerprint, offset) = self.table[slot];
+            if slot_fingerprint == fingerprint && self.read(offset) == (frontier, state, holes) {
+                chain_head = offset;
                 break;
             }
             slot = (slot + 1) & mask;
         }
-        let mut other = first;
-        while other != NONE {
+        let mut record = chain_head;
+        while record != NONE {
             *work += 1;
-            if self.dominates(other, used) {
+            if self.dominates(record, use_counts) {
                 return MemoInsert::Dominated;
             }
-            other = self.words[other as usize];
+            record = self.words[record as usize];
         }
         let config = self.words.len();
-        if external_words + self.len() + HEADER_WORDS + holes.len() + 2 * used.len() > self.limit {
+        if external_words + self.len() + HEADER_WORDS + holes.len() + 2 * use_counts.len()
+            > self.max_words
+        {
             return MemoInsert::Full;
         }
-        let groups = used.iter().filter(|count| **count > 0).count() as u32;
-        self.words.extend([first, frontier, state, holes.len() as u32, groups]);
+        let groups = use_counts.iter().filter(|count| **count > 0).count() as u32;
+        self.words.extend([chain_head, frontier, state, holes.len() as u32, groups]);
         self.words.extend_from_slice(holes);
-        for (group, count) in (0..).zip(used).filter(|(_, count)| **count > 0) {
+        for (group, count) in (0..).zip(use_counts).filter(|(_, count)| **count > 0) {
             self.words.extend([group, *count]);
         }
         self.table[slot] = (fingerprint, config as u32);
-        if first == NONE {
+        if chain_head == NONE {
             self.occupied += 1;
             if self.occupied * 2 > self.table.len() {
                 self.grow();
@@ -115,12 +118,13 @@ impl Memo {
         MemoInsert::New(config as u32)
     }
 
-    /// Whether `config` used no open operation beyond those in `used`.
-    fn dominates(&self, config: ConfigId, used: &[u32]) -> bool {
-        let at = config as usize;
-        let from = at + HEADER_WORDS + self.words[at + HOLE_COUNT] as usize;
-        let pairs = &self.words[from..from + 2 * self.words[at + GROUP_COUNT] as usize];
-        pairs.chunks_exact(2).all(|pair| pair[1] <= used[pair[0] as usize])
+    /// Whether `config` used no open operation beyond those in `use_counts`.
+    fn dominates(&self, config: ConfigId, use_counts: &[u32]) -> bool {
+        let offset = config as usize;
+        let pairs_start = offset + HEADER_WORDS + self.words[offset + HOLE_COUNT] as usize;
+        let pairs =
+            &self.words[pairs_start..pairs_start + 2 * self.words[offset + GROUP_COUNT] as usize];
+        pairs.chunks_exact(2).all(|pair| pair[1] <= use_counts[pair[0] as usize])
     }
 
     fn grow(&mut self) {
@@ -144,10 +148,10 @@ mod tests {
     fn using_more_open_operations_is_dominated() {
         let mut memo = Memo::new(1_000);
         let mut work = 0;
-        let mut insert = |state, holes: &[u32], used: &[u32]| {
+        let mut insert = |state, holes: &[u32], use_counts: &[u32]| {
             let holes_hash = holes.iter().fold(0, |holes_hash, hole| holes_hash ^ hole_hash(*hole));
             matches!(
-                memo.insert((5, state, holes), holes_hash, used, 0, &mut work),
+                memo.insert((5, state, holes), holes_hash, use_counts, 0, &mut work),
                 MemoInsert::New(_)
             )
         };

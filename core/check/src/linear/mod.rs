@@ -69,13 +69,13 @@ impl ModelKind {
     /// Whether the model supports all of the operation's accesses. `Versioned` supports no batches.
     #[must_use]
     pub fn supports(self, history: &History, operation: &Operation) -> bool {
-        let versions = self == Self::Versioned;
-        !(versions && operation.is_batch())
+        let is_versioned = self == Self::Versioned;
+        !(is_versioned && operation.is_batch())
             && history.accesses_of(operation).all(|access| {
                 self.supports_input(access.input)
                     && match access.output {
-                        Output::FoundAt(..) => versions,
-                        Output::Found(_) => !versions,
+                        Output::FoundVersioned { .. } => is_versioned,
+                        Output::Found(_) => !is_versioned,
                         _ => true,
                     }
             })
@@ -96,12 +96,12 @@ pub struct Budget {
     /// Maximum number of operation visits.
     pub work: u64,
     /// Memory limit per search, in 32-bit words.
-    pub memory: usize,
+    pub max_memory_words: usize,
 }
 
 impl Default for Budget {
     fn default() -> Self {
-        Self { work: 2_000_000_000, memory: 48 << 20 }
+        Self { work: 2_000_000_000, max_memory_words: 48 << 20 }
     }
 }
 
@@ -153,9 +153,9 @@ impl LinearizabilityChecker {
         model: ModelKind,
         budget: Budget,
     ) -> Result<Self, UnsupportedOperation> {
-        let unknown = |operation: &Operation| !model.supports(&history, operation);
-        if let Some(at) = history.operations.iter().position(unknown) {
-            return Err(UnsupportedOperation(at as u32));
+        let is_unsupported = |operation: &Operation| !model.supports(&history, operation);
+        if let Some(index) = history.operations.iter().position(is_unsupported) {
+            return Err(UnsupportedOperation(index as u32));
         }
         let partitions = partition::partitions(&history);
         Ok(Self::with_partitions(history, budget, partitions))
@@ -189,21 +189,21 @@ impl LinearizabilityChecker {
         let verdict = Some(Verdict::Unknown);
         let partition =
             KeyPartition { keys: alloc::vec![key], operations, verdict, order: Vec::new() };
-        let zero_budget = Budget { work: 0, memory: 0 };
+        let zero_budget = Budget { work: 0, max_memory_words: 0 };
         Self { verdict, ..Self::with_partitions(history, zero_budget, alloc::vec![partition]) }
     }
 
     /// Runs for about `work` units and returns `is_done()`.
     pub fn advance(&mut self, work: u64) -> bool {
-        let until = self.work.saturating_add(work);
-        while self.work < until && !self.is_done() {
+        let work_limit = self.work.saturating_add(work);
+        while self.work < work_limit && !self.is_done() {
             match self.explainer.as_mut() {
                 Some(explainer) => {
-                    let before = explainer.work();
-                    explainer.advance(&self.history, until - self.work);
-                    self.work += explainer.work() - before;
+                    let work_before = explainer.work();
+                    explainer.advance(&self.history, work_limit - self.work);
+                    self.work += explainer.work() - work_before;
                 }
-                None => self.advance_search(until),
+                None => self.advance_search(work_limit),
             }
         }
         self.is_done()
@@ -247,7 +247,7 @@ impl LinearizabilityChecker {
 
     /// Work done and configurations visited.
     #[must_use]
-    pub fn spent(&self) -> (u64, u64) {
+    pub fn search_cost(&self) -> (u64, u64) {
         (self.work, self.configurations)
     }
 
@@ -259,7 +259,7 @@ impl LinearizabilityChecker {
         (done as u32, self.history.operations.len() as u32)
     }
 
-    fn advance_search(&mut self, until: u64) {
+    fn advance_search(&mut self, work_limit: u64) {
         if self.verdict.is_some() {
             return;
         }
@@ -275,24 +275,30 @@ impl LinearizabilityChecker {
             return;
         }
         let Some(task) = self.tasks.front() else {
-            let unknown = self
+            let any_undecided = self
                 .partitions
                 .iter()
                 .any(|partition| partition.verdict != Some(Verdict::Linearizable));
-            self.verdict = Some(if unknown { Verdict::Unknown } else { Verdict::Linearizable });
+            self.verdict =
+                Some(if any_undecided { Verdict::Unknown } else { Verdict::Linearizable });
             return;
         };
-        let (history, memory) = (&self.history, self.budget.memory);
+        let (history, max_memory_words) = (&self.history, self.budget.max_memory_words);
         let search = self.search.get_or_insert_with(|| {
             let (keys, operations) = task.scope(&self.partitions);
-            PartitionSearch::new(history, keys, operations, OPEN, memory)
+            PartitionSearch::new(history, keys, operations, OPEN, max_memory_words)
         });
-        let before = search.work();
-        let remaining =
-            if self.untried > 0 { FIRST_ATTEMPT_WORK.saturating_sub(before) } else { u64::MAX };
-        let outcome = search
-            .advance(history, remaining.min(until.min(self.budget.work).saturating_sub(self.work)));
-        self.work += search.work() - before + 1;
+        let work_before = search.work();
+        let remaining = if self.untried > 0 {
+            FIRST_ATTEMPT_WORK.saturating_sub(work_before)
+        } else {
+            u64::MAX
+        };
+        let outcome = search.advance(
+            history,
+            remaining.min(work_limit.min(self.budget.work).saturating_sub(self.work)),
+        );
+        self.work += search.work() - work_before + 1;
         let exhausted = self.untried > 0 && search.work() >= FIRST_ATTEMPT_WORK;
         if outcome.is_none() && !exhausted {
             return;
@@ -309,19 +315,22 @@ impl LinearizabilityChecker {
         match (outcome, &task) {
             (SearchOutcome::NotLinearizable, task) => {
                 let (keys, operations) = task.scope(&self.partitions);
-                self.explainer = Some(Explainer::new(history, keys, operations, memory));
+                self.explainer = Some(Explainer::new(history, keys, operations, max_memory_words));
                 self.partitions[task.partition()].verdict = Some(Verdict::NotLinearizable);
                 self.verdict = Some(Verdict::NotLinearizable);
             }
-            (SearchOutcome::Linearizable, Task::Whole(partition)) => {
+            (SearchOutcome::Linearizable, Task::WholePartition { partition }) => {
                 self.partitions[*partition].verdict = Some(Verdict::Linearizable);
                 self.partitions[*partition].order = search.order();
             }
-            (SearchOutcome::OutOfMemory, Task::Whole(partition)) => {
+            (SearchOutcome::OutOfMemory, Task::WholePartition { partition }) => {
                 self.partitions[*partition].verdict = Some(Verdict::Unknown);
             }
             // A single-key projection can only refute its partition.
-            (SearchOutcome::Linearizable | SearchOutcome::OutOfMemory, Task::Key(..)) => {}
+            (
+                SearchOutcome::Linearizable | SearchOutcome::OutOfMemory,
+                Task::KeyProjection { .. },
+            ) => {}
         }
     }
 }

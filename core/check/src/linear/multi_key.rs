@@ -33,55 +33,63 @@ pub(super) struct MultiKeyModel {
     /// Open-addressing index of the tuples: state ID plus one, or 0 if free.
     table: Vec<u32>,
     /// Scratch tuple for the successor state.
-    next: Vec<StateId>,
+    next_states: Vec<StateId>,
     /// Key index, required state, and whether that state may be reachable.
     targets: Vec<(u32, StateId, bool)>,
 }
 
 impl MultiKeyModel {
-    /// Models `operations`, given in call order, truncated at time `until`.
-    pub(super) fn new(history: &History, keys: &[Symbol], operations: &[u32], until: u32) -> Self {
+    /// Models `operations`, given in call order, truncated at time `cutoff_time`.
+    pub(super) fn new(
+        history: &History,
+        keys: &[Symbol],
+        operations: &[u32],
+        cutoff_time: u32,
+    ) -> Self {
         let mut sorted: Vec<(Symbol, u32)> = keys.iter().copied().zip(0..).collect();
         sorted.sort();
         let mut key_ops: Vec<Vec<u32>> = alloc::vec![Vec::new(); keys.len()];
-        for at in operations {
-            for access in history.accesses_of(&history.operations[*at as usize]) {
+        for op_index in operations {
+            for access in history.accesses_of(&history.operations[*op_index as usize]) {
                 let index = sorted.binary_search_by_key(&access.key, |(key, _)| *key);
                 let Some((_, key)) = index.ok().and_then(|index| sorted.get(index)) else {
                     continue;
                 };
                 let list = &mut key_ops[*key as usize];
-                if list.last() != Some(at) {
-                    list.push(*at);
+                if list.last() != Some(op_index) {
+                    list.push(*op_index);
                 }
             }
         }
-        let drafts = keys.iter().zip(&key_ops);
-        let mut drafts: Vec<(KeyHistory, Vec<OpenOp>)> =
-            drafts.map(|(key, key_ops)| KeyHistory::draft(history, *key, key_ops, until)).collect();
-        drop_useless(&mut drafts);
+        let key_histories = keys.iter().zip(&key_ops);
+        let mut key_histories: Vec<(KeyHistory, Vec<OpenOp>)> = key_histories
+            .map(|(key, key_ops)| {
+                KeyHistory::compile_completed(history, *key, key_ops, cutoff_time)
+            })
+            .collect();
+        drop_omittable_open_ops(&mut key_histories);
         // (operation, key index, class on that key).
-        let mut all: Vec<(u32, u32, u32)> = Vec::new();
+        let mut entries: Vec<(u32, u32, u32)> = Vec::new();
         let mut key_models = Vec::new();
-        for (key, (mut key_history, open)) in (0..).zip(drafts) {
+        for (key, (mut key_history, open)) in (0..).zip(key_histories) {
             let classes = key_history.finish(&open, history);
-            let returned = key_history.rows.operations.iter().zip(&key_history.rows.classes);
-            all.extend(returned.map(|(at, class)| (*at, key, *class)));
-            all.extend(open.iter().zip(classes).map(|(open, class)| (open.0, key, class)));
+            let completed = key_history.rows.operations.iter().zip(&key_history.rows.classes);
+            entries.extend(completed.map(|(op_index, class)| (*op_index, key, *class)));
+            entries.extend(open.iter().zip(classes).map(|(open, class)| (open.0, key, class)));
             key_models.push(SingleKeyModel::new(key_history));
         }
-        all.sort();
+        entries.sort();
         let mut rows = OperationTable::default();
         let (mut effects, mut open, mut open_effects): (
             Vec<KeyEffects>,
             Vec<(u32, u32)>,
             Vec<KeyEffects>,
         ) = Default::default();
-        for op_entries in all.chunk_by(|left, right| left.0 == right.0) {
+        for op_entries in entries.chunk_by(|left, right| left.0 == right.0) {
             let (op_index, ..) = op_entries[0];
             let operation = &history.operations[op_index as usize];
             let op_effects = op_entries.iter().map(|(_, key, class)| (*key, *class)).collect();
-            if operation.return_time == OPEN || operation.return_time > until {
+            if operation.return_time == OPEN || operation.return_time > cutoff_time {
                 open.push((op_index, operation.call_time));
                 open_effects.push(op_effects);
             } else {
@@ -93,7 +101,10 @@ impl MultiKeyModel {
         let (effects, _) = rows.classify(effects, open.into_iter());
         let mut model = Self {
             rows,
-            next: key_models.iter().map(|key_model| key_model.key_history.start).collect(),
+            next_states: key_models
+                .iter()
+                .map(|key_model| key_model.key_history.initial_state)
+                .collect(),
             key_models,
             effects,
             key_states: Vec::new(),
@@ -105,8 +116,8 @@ impl MultiKeyModel {
     }
 
     fn key_states(&self, state: StateId) -> &[StateId] {
-        let from = state as usize * self.key_models.len();
-        &self.key_states[from..from + self.key_models.len()]
+        let offset = state as usize * self.key_models.len();
+        &self.key_states[offset..offset + self.key_models.len()]
     }
 
     fn slot(&self, key_states: &[StateId]) -> usize {
@@ -121,7 +132,7 @@ impl MultiKeyModel {
 
     /// Interns the tuple in `next_states`.
     fn intern_next(&mut self) -> StateId {
-        let mut slot = self.slot(&self.next);
+        let mut slot = self.slot(&self.next_states);
         let count = self.key_states.len() / self.key_models.len().max(1);
         if self.table[slot] == 0 {
             if count * 2 >= self.table.len() {
@@ -130,9 +141,9 @@ impl MultiKeyModel {
                     let slot = self.slot(self.key_states(state));
                     self.table[slot] = state + 1;
                 }
-                slot = self.slot(&self.next);
+                slot = self.slot(&self.next_states);
             }
-            self.key_states.extend_from_slice(&self.next);
+            self.key_states.extend_from_slice(&self.next_states);
             self.table[slot] = count as u32 + 1;
         }
         self.table[slot] - 1
@@ -146,16 +157,16 @@ impl MultiKeyModel {
 }
 
 /// Drops open operations that cannot enable another operation on any key.
-fn drop_useless(drafts: &mut [(KeyHistory, Vec<OpenOp>)]) {
+fn drop_omittable_open_ops(key_histories: &mut [(KeyHistory, Vec<OpenOp>)]) {
     let mut useful_ops: Vec<u32> = Vec::new();
-    for (key_history, open) in drafts.iter() {
+    for (key_history, open) in key_histories.iter() {
         let useful = key_history.useful_states(open);
-        let needed = open.iter().filter(|(_, _, effect)| !key_history.is_useless(*effect, &useful));
-        useful_ops.extend(needed.map(|(at, ..)| *at));
+        let needed = open.iter().filter(|(_, _, effect)| !key_history.can_omit(*effect, &useful));
+        useful_ops.extend(needed.map(|(op_index, ..)| *op_index));
     }
     useful_ops.sort();
-    for (_, open) in drafts {
-        open.retain(|(at, ..)| useful_ops.binary_search(at).is_ok());
+    for (_, open) in key_histories {
+        open.retain(|(op_index, ..)| useful_ops.binary_search(op_index).is_ok());
     }
 }
 
@@ -189,34 +200,37 @@ impl SearchModel for MultiKeyModel {
     }
 
     fn step(&mut self, state: StateId, class: u32, history: &History) -> Option<StateId> {
-        let from = state as usize * self.key_models.len();
-        self.next.clear();
-        self.next.extend_from_slice(&self.key_states[from..from + self.key_models.len()]);
+        let offset = state as usize * self.key_models.len();
+        self.next_states.clear();
+        self.next_states
+            .extend_from_slice(&self.key_states[offset..offset + self.key_models.len()]);
         for (key, class) in &self.effects[class as usize] {
-            let next = &mut self.next[*key as usize];
+            let next = &mut self.next_states[*key as usize];
             *next = self.key_models[*key as usize].step(*next, *class, history)?;
         }
         Some(self.intern_next())
     }
 
     fn lookahead(&mut self, state: StateId, class: u32, history: &History) -> Option<Lookahead> {
-        let from = state as usize * self.key_models.len();
-        self.next.clear();
-        self.next.extend_from_slice(&self.key_states[from..from + self.key_models.len()]);
-        let mut changes = false;
+        let offset = state as usize * self.key_models.len();
+        self.next_states.clear();
+        self.next_states
+            .extend_from_slice(&self.key_states[offset..offset + self.key_models.len()]);
+        let mut changes_state = false;
         for (key, class) in &self.effects[class as usize] {
             let (key_model, next) =
-                (&mut self.key_models[*key as usize], &mut self.next[*key as usize]);
+                (&mut self.key_models[*key as usize], &mut self.next_states[*key as usize]);
             let after = key_model.step(*next, *class, history)?;
             if !key_model.is_read_only(*class) && !key_model.may_begin(after) {
                 return None;
             }
-            changes |= after != *next;
+            changes_state |= after != *next;
             *next = after;
         }
-        let reached = |(key, state, _): &(u32, StateId, bool)| self.next[*key as usize] == *state;
+        let reached =
+            |(key, state, _): &(u32, StateId, bool)| self.next_states[*key as usize] == *state;
         Some(Lookahead {
-            changes,
+            changes_state,
             reaches_target: !self.targets.is_empty() && self.targets.iter().all(reached),
         })
     }
@@ -224,18 +238,19 @@ impl SearchModel for MultiKeyModel {
     fn set_target(&mut self, row: u32, state: StateId) {
         self.targets.clear();
         let Some(class) = self.rows.classes.get(row as usize) else { return };
-        let from = state as usize * self.key_models.len();
+        let offset = state as usize * self.key_models.len();
         for (key, class) in &self.effects[*class as usize] {
             let key_model = &self.key_models[*key as usize];
             let Some(required) = key_model.effect(*class).required_state() else { continue };
-            let reached = self.key_states[from + *key as usize] == required;
+            let reached = self.key_states[offset + *key as usize] == required;
             self.targets.push((*key, required, reached || !key_model.key_history.producers_known));
         }
     }
 
     fn add_candidate(&mut self, class: u32) {
         for (key, required, reachable) in &mut self.targets {
-            let mut effects = self.effects[class as usize].iter().filter(|(one, _)| one == key);
+            let mut effects =
+                self.effects[class as usize].iter().filter(|(other_key, _)| other_key == key);
             let produces = |class: u32| self.key_models[*key as usize].key_history.produces(class);
             *reachable |= effects.any(|(_, class)| produces(*class).contains(required));
         }
@@ -259,18 +274,19 @@ impl SearchModel for MultiKeyModel {
         self.key_effects(class).any(|(key_model, _, class)| key_model.overwrites(class))
     }
 
-    fn is_masked_by(&self, class: u32, by: u32) -> bool {
+    fn is_masked_by(&self, class: u32, overwriter: u32) -> bool {
         let is_overwritten = |key: u32| {
-            self.key_effects(by)
-                .any(|(key_model, one, class)| one == key && key_model.overwrites(class))
+            self.key_effects(overwriter).any(|(key_model, other_key, class)| {
+                other_key == key && key_model.overwrites(class)
+            })
         };
         self.key_effects(class)
             .all(|(key_model, key, class)| key_model.is_dead_write(class) && is_overwritten(key))
     }
 
-    fn update_counts(&mut self, class: u32, returned: bool, placed: bool) {
+    fn update_counts(&mut self, class: u32, is_completed: bool, is_linearized: bool) {
         for (key, class) in &self.effects[class as usize] {
-            self.key_models[*key as usize].update_counts(*class, returned, placed);
+            self.key_models[*key as usize].update_counts(*class, is_completed, is_linearized);
         }
     }
 

@@ -21,9 +21,15 @@ pub struct KeyPartition {
 /// A search to run. `partition` is an index into the list of partitions.
 #[derive(Clone, Debug)]
 pub(super) enum Task {
-    Whole(usize),
+    WholePartition {
+        partition: usize,
+    },
     /// The projection of a multi-key partition onto one key: a necessary condition.
-    Key(usize, Symbol, Vec<u32>),
+    KeyProjection {
+        partition: usize,
+        key: Symbol,
+        operations: Vec<u32>,
+    },
 }
 
 /// Returns the partitions, smallest first.
@@ -32,7 +38,7 @@ pub(super) fn partitions(history: &History) -> Vec<KeyPartition> {
     let mut partitions: Vec<KeyPartition> = Vec::new();
     // Indexed by root key.
     let mut partition_of = alloc::vec![usize::MAX; history.symbols.len()];
-    for (operation, at) in history.operations.iter().zip(0..) {
+    for (operation, index) in history.operations.iter().zip(0..) {
         let root = sets.root(operation.key);
         let partition = &mut partition_of[root.0 as usize];
         if *partition == usize::MAX {
@@ -44,10 +50,10 @@ pub(super) fn partitions(history: &History) -> Vec<KeyPartition> {
                 order: Vec::new(),
             });
         }
-        partitions[*partition].operations.push(at);
+        partitions[*partition].operations.push(index);
     }
-    partitions.sort_by(|one, two| {
-        (one.operations.len(), &one.keys).cmp(&(two.operations.len(), &two.keys))
+    partitions.sort_by(|left, right| {
+        (left.operations.len(), &left.keys).cmp(&(right.operations.len(), &right.keys))
     });
     partitions
 }
@@ -55,12 +61,16 @@ pub(super) fn partitions(history: &History) -> Vec<KeyPartition> {
 /// Schedules each partition, preceded by its single-key projections if it has several keys.
 pub(super) fn tasks(history: &History, partitions: &[KeyPartition]) -> VecDeque<Task> {
     let mut tasks = VecDeque::with_capacity(partitions.len());
-    for (at, partition) in partitions.iter().enumerate() {
+    for (index, partition) in partitions.iter().enumerate() {
         if partition.keys.len() > 1 {
             let projections = by_key(history, &partition.operations).into_iter();
-            tasks.extend(projections.map(|(key, operations)| Task::Key(at, key, operations)));
+            tasks.extend(projections.map(|(key, operations)| Task::KeyProjection {
+                partition: index,
+                key,
+                operations,
+            }));
         }
-        tasks.push_back(Task::Whole(at));
+        tasks.push_back(Task::WholePartition { partition: index });
     }
     tasks
 }
@@ -68,33 +78,35 @@ pub(super) fn tasks(history: &History, partitions: &[KeyPartition]) -> VecDeque<
 impl Task {
     pub(super) fn partition(&self) -> usize {
         match self {
-            Self::Whole(partition) | Self::Key(partition, ..) => *partition,
+            Self::WholePartition { partition } | Self::KeyProjection { partition, .. } => {
+                *partition
+            }
         }
     }
 
     /// The keys and operations to search.
     pub(super) fn scope<'t>(&'t self, partitions: &'t [KeyPartition]) -> (&'t [Symbol], &'t [u32]) {
         match self {
-            Self::Whole(partition) => {
+            Self::WholePartition { partition } => {
                 (&partitions[*partition].keys, &partitions[*partition].operations)
             }
-            Self::Key(_, key, operations) => (core::slice::from_ref(key), operations),
+            Self::KeyProjection { key, operations, .. } => (core::slice::from_ref(key), operations),
         }
     }
 }
 
 /// Groups operations by the keys they access.
 fn by_key(history: &History, operations: &[u32]) -> BTreeMap<Symbol, Vec<u32>> {
-    let mut found: BTreeMap<Symbol, Vec<u32>> = BTreeMap::new();
-    for at in operations {
-        for access in history.accesses_of(&history.operations[*at as usize]) {
-            let key_ops = found.entry(access.key).or_default();
-            if key_ops.last() != Some(at) {
-                key_ops.push(*at);
+    let mut ops_by_key: BTreeMap<Symbol, Vec<u32>> = BTreeMap::new();
+    for index in operations {
+        for access in history.accesses_of(&history.operations[*index as usize]) {
+            let key_ops = ops_by_key.entry(access.key).or_default();
+            if key_ops.last() != Some(index) {
+                key_ops.push(*index);
             }
         }
     }
-    found
+    ops_by_key
 }
 
 struct KeyUnionFind {
@@ -110,9 +122,9 @@ impl KeyUnionFind {
         let batches = history.operations.iter().filter(|operation| operation.is_batch());
         for batch in batches.filter(|operation| operation.output != Output::Failed) {
             for access in history.accesses_of(batch) {
-                let (one, other) = (sets.root(batch.key), sets.root(access.key));
-                if one != other {
-                    sets.parent.insert(one.max(other), one.min(other));
+                let (batch_root, access_root) = (sets.root(batch.key), sets.root(access.key));
+                if batch_root != access_root {
+                    sets.parent.insert(batch_root.max(access_root), batch_root.min(access_root));
                 }
             }
         }
@@ -130,9 +142,9 @@ impl KeyUnionFind {
         while let Some(parent) = self.parent.get(&root) {
             root = *parent;
         }
-        let mut at = key;
-        while at != root {
-            at = self.parent.insert(at, root).unwrap_or(root);
+        let mut current = key;
+        while current != root {
+            current = self.parent.insert(current, root).unwrap_or(root);
         }
         root
     }

@@ -16,22 +16,23 @@ pub(super) enum PartitionSearch {
 }
 
 impl PartitionSearch {
-    /// Starts a search of the history truncated at time `until`.
+    /// Starts a search of the history truncated at time `cutoff_time`.
     pub(super) fn new(
         history: &History,
         keys: &[Symbol],
         operations: &[u32],
-        until: u32,
-        memory: usize,
+        cutoff_time: u32,
+        max_memory_words: usize,
     ) -> Self {
         match keys {
             [key] => {
-                let model = SingleKeyModel::new(KeyHistory::new(history, *key, operations, until));
-                Self::SingleKey(Box::new(Search::new(model, history, memory)))
+                let model =
+                    SingleKeyModel::new(KeyHistory::new(history, *key, operations, cutoff_time));
+                Self::SingleKey(Box::new(Search::new(model, history, max_memory_words)))
             }
             keys => {
-                let model = MultiKeyModel::new(history, keys, operations, until);
-                Self::MultiKey(Box::new(Search::new(model, history, memory)))
+                let model = MultiKeyModel::new(history, keys, operations, cutoff_time);
+                Self::MultiKey(Box::new(Search::new(model, history, max_memory_words)))
             }
         }
     }

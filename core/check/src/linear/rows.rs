@@ -7,20 +7,20 @@ use alloc::vec::Vec;
 #[derive(Clone, Debug, Default)]
 pub(super) struct OpenGroup {
     pub(super) class: u32,
-    pub(super) calls: Vec<u32>,
+    pub(super) call_times: Vec<u32>,
     pub(super) operations: Vec<u32>,
 }
 
 /// One row per completed operation, in call order, and the groups of open operations.
 #[derive(Clone, Debug, Default)]
 pub(super) struct OperationTable {
-    pub(super) calls: Vec<u32>,
-    pub(super) returns: Vec<u32>,
+    pub(super) call_times: Vec<u32>,
+    pub(super) return_times: Vec<u32>,
     /// Operations share a class if they have the same effect.
     pub(super) classes: Vec<u32>,
     /// Indexes into the history.
     pub(super) operations: Vec<u32>,
-    /// Suffix minima of `returns`.
+    /// Suffix minima of `return_times`.
     pub(super) earliest_return: Vec<u32>,
     pub(super) groups: Vec<OpenGroup>,
 }
@@ -28,32 +28,32 @@ pub(super) struct OperationTable {
 impl OperationTable {
     /// Number of completed operations.
     pub(super) fn len(&self) -> usize {
-        self.calls.len()
+        self.call_times.len()
     }
 
     pub(super) fn push(&mut self, operation: u32, call_time: u32, return_time: u32) {
-        self.calls.push(call_time);
-        self.returns.push(return_time);
+        self.call_times.push(call_time);
+        self.return_times.push(return_time);
         self.operations.push(operation);
     }
 
     /// Assigns classes. `effects` lists the rows, then the open operations, for which `open` yields
     /// (history index, call time). Returns each class's effect and each open operation's class.
-    pub(super) fn classify<D: Ord + Clone>(
+    pub(super) fn classify<E: Ord + Clone>(
         &mut self,
-        effects: Vec<D>,
+        effects: Vec<E>,
         open: impl Iterator<Item = (u32, u32)>,
-    ) -> (Vec<D>, Vec<u32>) {
+    ) -> (Vec<E>, Vec<u32>) {
         let count = self.len();
-        let mut sorted: Vec<(D, u32)> = effects.into_iter().zip(0..).collect();
+        let mut sorted: Vec<(E, u32)> = effects.into_iter().zip(0..).collect();
         sorted.sort();
         let mut classes = alloc::vec![0; sorted.len()];
-        let mut effects: Vec<D> = Vec::new();
-        for (it, at) in sorted {
-            if effects.last() != Some(&it) {
-                effects.push(it);
+        let mut effects: Vec<E> = Vec::new();
+        for (effect, index) in sorted {
+            if effects.last() != Some(&effect) {
+                effects.push(effect);
             }
-            classes[at as usize] = effects.len() as u32 - 1;
+            classes[index as usize] = effects.len() as u32 - 1;
         }
         let open_classes = classes.split_off(count);
         let mut group_of = alloc::vec![u32::MAX; effects.len()];
@@ -64,13 +64,14 @@ impl OperationTable {
                 self.groups.push(OpenGroup { class: *class, ..OpenGroup::default() });
             }
             let group = &mut self.groups[*group as usize];
-            group.calls.push(call_time);
+            group.call_times.push(call_time);
             group.operations.push(operation);
         }
         self.classes = classes;
         self.earliest_return = alloc::vec![OPEN; count + 1];
-        for at in (0..count).rev() {
-            self.earliest_return[at] = self.earliest_return[at + 1].min(self.returns[at]);
+        for index in (0..count).rev() {
+            self.earliest_return[index] =
+                self.earliest_return[index + 1].min(self.return_times[index]);
         }
         (effects, open_classes)
     }

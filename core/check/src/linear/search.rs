@@ -40,7 +40,7 @@ pub(super) enum DeadWrite {
 /// The result of a move, used for ranking.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Lookahead {
-    pub(super) changes: bool,
+    pub(super) changes_state: bool,
     pub(super) reaches_target: bool,
 }
 
@@ -66,10 +66,10 @@ pub(super) trait SearchModel {
     fn dead_write(&self, class: u32) -> DeadWrite;
     /// Whether the class includes a blind write.
     fn overwrites(&self, class: u32) -> bool;
-    /// Whether `class` is a dead write that `by` overwrites completely.
-    fn is_masked_by(&self, class: u32, by: u32) -> bool;
+    /// Whether `class` is a dead write that `overwriter` overwrites completely.
+    fn is_masked_by(&self, class: u32, overwriter: u32) -> bool;
     /// Updates the pruning counters when an operation is linearized or, on backtracking, undone.
-    fn update_counts(&mut self, class: u32, returned: bool, placed: bool);
+    fn update_counts(&mut self, class: u32, is_completed: bool, is_linearized: bool);
     /// Whether some required state can no longer be reached.
     fn is_dead_end(&self, state: StateId) -> bool;
     /// Memory used by states, in 32-bit words.
@@ -81,10 +81,10 @@ pub(super) trait SearchModel {
 struct Frame {
     config: ConfigId,
     holes_hash: u64,
-    trail: u32,
-    first: u32,
-    next: u32,
-    last: u32,
+    trail_len: u32,
+    moves_start: u32,
+    next_move: u32,
+    moves_end: u32,
 }
 
 #[derive(Clone, Debug)]
@@ -97,7 +97,7 @@ pub(super) struct Search<S> {
     /// XOR of `hole_hash` over `holes`.
     holes_hash: u64,
     /// Number of linearized operations per open group.
-    used: Vec<u32>,
+    use_counts: Vec<u32>,
     /// Moves so far. A move is a row index, or the row count plus a group index.
     trail: Vec<u32>,
     frames: Vec<Frame>,
@@ -116,17 +116,18 @@ pub(super) struct Search<S> {
 }
 
 impl<S: SearchModel> Search<S> {
-    /// `memory` is in 32-bit words.
-    pub(super) fn new(model: S, history: &History, memory: usize) -> Self {
+    /// `max_memory_words` is in 32-bit words.
+    pub(super) fn new(model: S, history: &History, max_memory_words: usize) -> Self {
         let rows = model.rows();
         let groups = rows.groups.iter().map(|group| &group.class);
-        let classes = rows.classes.iter().chain(groups).max().map_or(0, |last| *last as usize + 1);
+        let classes =
+            rows.classes.iter().chain(groups).max().map_or(0, |max_class| *max_class as usize + 1);
         let mut search = Self {
             frontier: 0,
             state: model.initial_state(),
             holes: Vec::new(),
             holes_hash: 0,
-            used: alloc::vec![0; rows.groups.len()],
+            use_counts: alloc::vec![0; rows.groups.len()],
             trail: Vec::new(),
             frames: Vec::new(),
             moves: Vec::new(),
@@ -134,7 +135,7 @@ impl<S: SearchModel> Search<S> {
             dead_write_round: alloc::vec![0; model.key_count()],
             round: 0,
             candidates: Vec::new(),
-            memo: Memo::new(memory),
+            memo: Memo::new(max_memory_words),
             work: 0,
             configurations: 0,
             outcome: None,
@@ -159,28 +160,28 @@ impl<S: SearchModel> Search<S> {
 
     /// Runs for about `work` units. Returns `None` if unfinished.
     pub(super) fn advance(&mut self, history: &History, work: u64) -> Option<SearchOutcome> {
-        let until = self.work.saturating_add(work);
-        while self.outcome.is_none() && self.work < until {
+        let work_limit = self.work.saturating_add(work);
+        while self.outcome.is_none() && self.work < work_limit {
             let Some(frame) = self.frames.last_mut() else {
                 self.outcome = Some(SearchOutcome::NotLinearizable);
                 break;
             };
-            if frame.next == frame.last {
-                self.moves.truncate(frame.first as usize);
+            if frame.next_move == frame.moves_end {
+                self.moves.truncate(frame.moves_start as usize);
                 self.frames.pop();
                 continue;
             }
-            let step = self.moves[frame.next as usize];
-            frame.next += 1;
+            let move_id = self.moves[frame.next_move as usize];
+            frame.next_move += 1;
             let frame = *frame;
             self.backtrack_to(frame);
-            let class = self.class_of(step);
+            let class = self.class_of(move_id);
             let Some(state) = self.model.step(self.state, class, history) else { continue };
             if self.model.overwrites(class) {
-                self.linearize_dead_writes(step, class);
+                self.linearize_dead_writes(move_id, class);
             }
             self.state = state;
-            self.linearize(step);
+            self.linearize(move_id);
             self.visit(history);
         }
         self.outcome
@@ -188,22 +189,22 @@ impl<S: SearchModel> Search<S> {
 
     /// The linearization found, as indexes into the history, including the open operations used.
     pub(super) fn order(&self) -> Vec<u32> {
-        let mut used = alloc::vec![0_usize; self.used.len()];
+        let mut use_counts = alloc::vec![0_usize; self.use_counts.len()];
         let rows = self.model.rows();
-        let operation = |step: &u32| match (*step as usize).checked_sub(rows.len()) {
-            None => rows.operations[*step as usize],
+        let operation = |move_id: &u32| match (*move_id as usize).checked_sub(rows.len()) {
+            None => rows.operations[*move_id as usize],
             Some(group) => {
-                used[group] += 1;
-                rows.groups[group].operations[used[group] - 1]
+                use_counts[group] += 1;
+                rows.groups[group].operations[use_counts[group] - 1]
             }
         };
         self.trail.iter().map(operation).collect()
     }
 
-    fn class_of(&self, step: u32) -> u32 {
+    fn class_of(&self, move_id: u32) -> u32 {
         let rows = self.model.rows();
-        match (step as usize).checked_sub(rows.len()) {
-            None => rows.classes[step as usize],
+        match (move_id as usize).checked_sub(rows.len()) {
+            None => rows.classes[move_id as usize],
             Some(group) => rows.groups[group].class,
         }
     }
@@ -218,20 +219,32 @@ impl<S: SearchModel> Search<S> {
         if self.model.is_dead_end(self.state) {
             return;
         }
-        let here = (self.frontier, self.state, &self.holes[..]);
+        let configuration = (self.frontier, self.state, &self.holes[..]);
         let memory_words = self.model.memory_words();
-        let inserted =
-            self.memo.insert(here, self.holes_hash, &self.used, memory_words, &mut self.work);
+        let inserted = self.memo.insert(
+            configuration,
+            self.holes_hash,
+            &self.use_counts,
+            memory_words,
+            &mut self.work,
+        );
         match inserted {
             MemoInsert::Dominated => {}
             MemoInsert::Full => self.outcome = Some(SearchOutcome::OutOfMemory),
             MemoInsert::New(config) => {
                 self.configurations += 1;
-                let first = self.moves.len() as u32;
+                let moves_start = self.moves.len() as u32;
                 self.generate_moves(history);
-                let (trail, last) = (self.trail.len() as u32, self.moves.len() as u32);
+                let (trail_len, moves_end) = (self.trail.len() as u32, self.moves.len() as u32);
                 let holes_hash = self.holes_hash;
-                self.frames.push(Frame { config, holes_hash, trail, first, next: first, last });
+                self.frames.push(Frame {
+                    config,
+                    holes_hash,
+                    trail_len,
+                    moves_start,
+                    next_move: moves_start,
+                    moves_end,
+                });
             }
         }
     }
@@ -240,73 +253,85 @@ impl<S: SearchModel> Search<S> {
     /// `u32::MAX`).
     fn earliest_return(&self) -> (u32, u32) {
         let rows = self.model.rows();
-        let mut limit = (rows.earliest_return[self.frontier as usize], u32::MAX);
+        let mut min_return = (rows.earliest_return[self.frontier as usize], u32::MAX);
         for hole in &self.holes {
-            let return_time = rows.returns[*hole as usize];
-            if return_time < limit.0 {
-                limit = (return_time, *hole);
+            let return_time = rows.return_times[*hole as usize];
+            if return_time < min_return.0 {
+                min_return = (return_time, *hole);
             }
         }
-        limit
+        min_return
     }
 
     /// Greedily linearizes legal read-only operations; delaying them never helps. The state does
     /// not change, so each is tested once.
     fn linearize_reads(&mut self) {
-        let mut at = 0;
-        while at < self.holes.len() {
-            let row = self.holes[at];
+        let mut index = 0;
+        while index < self.holes.len() {
+            let row = self.holes[index];
             if self.model.read_matches(row, self.state) {
                 self.linearize(row);
             } else {
-                at += 1;
+                index += 1;
             }
         }
         let mut row = self.frontier;
         loop {
-            let (limit, _) = self.earliest_return();
-            let from = row;
-            while self.model.rows().calls.get(row as usize).is_some_and(|call| *call < limit) {
+            let (min_return, _) = self.earliest_return();
+            let first_row = row;
+            while self
+                .model
+                .rows()
+                .call_times
+                .get(row as usize)
+                .is_some_and(|call| *call < min_return)
+            {
                 if self.model.read_matches(row, self.state) {
                     self.linearize(row);
                 }
                 row += 1;
             }
-            self.work += 1 + u64::from(row - from);
-            if row == from {
+            self.work += 1 + u64::from(row - first_row);
+            if row == first_row {
                 break;
             }
         }
-        self.work += at as u64;
+        self.work += index as u64;
     }
 
     /// Linearizes the eligible dead writes that the next move overwrites.
-    fn linearize_dead_writes(&mut self, step: u32, by: u32) {
+    fn linearize_dead_writes(&mut self, move_id: u32, overwriter: u32) {
         let is_masked = |search: &Self, row: u32| {
             let class = search.model.rows().classes[row as usize];
-            row != step && search.model.is_masked_by(class, by)
+            row != move_id && search.model.is_masked_by(class, overwriter)
         };
         loop {
-            let (limit, _) = self.earliest_return();
-            let before = self.trail.len();
-            let mut at = 0;
-            while at < self.holes.len() {
-                let row = self.holes[at];
+            let (min_return, _) = self.earliest_return();
+            let trail_len = self.trail.len();
+            let mut index = 0;
+            while index < self.holes.len() {
+                let row = self.holes[index];
                 if is_masked(self, row) {
                     self.linearize(row);
                 } else {
-                    at += 1;
+                    index += 1;
                 }
             }
             let mut row = self.frontier;
-            while self.model.rows().calls.get(row as usize).is_some_and(|call| *call < limit) {
+            while self
+                .model
+                .rows()
+                .call_times
+                .get(row as usize)
+                .is_some_and(|call| *call < min_return)
+            {
                 if is_masked(self, row) {
                     self.linearize(row);
                 }
                 row += 1;
             }
-            self.work += 1 + at as u64;
-            if self.trail.len() == before {
+            self.work += 1 + index as u64;
+            if self.trail.len() == trail_len {
                 return;
             }
         }
@@ -314,28 +339,29 @@ impl<S: SearchModel> Search<S> {
 
     /// Pushes the current configuration's moves, most promising first.
     fn generate_moves(&mut self, history: &History) {
-        let (limit, mut blocked) = self.earliest_return();
+        let (min_return, mut blocking_row) = self.earliest_return();
         let rows = self.model.rows();
-        let count = rows.len() as u32;
+        let row_count = rows.len() as u32;
         self.round += 1;
         let mut candidates = core::mem::take(&mut self.candidates);
         let mut row = self.frontier;
-        while row < count && rows.calls[row as usize] < limit {
-            if rows.returns[row as usize] == limit {
-                blocked = row;
+        while row < row_count && rows.call_times[row as usize] < min_return {
+            if rows.return_times[row as usize] == min_return {
+                blocking_row = row;
             }
             row += 1;
         }
-        let fresh = self.frontier..row;
+        let new_rows = self.frontier..row;
         // The row that returns first blocks every operation called after its return.
-        self.model.set_target(blocked, self.state);
-        for at in 0..self.holes.len() + fresh.len() {
-            let row = match self.holes.get(at) {
+        self.model.set_target(blocking_row, self.state);
+        for index in 0..self.holes.len() + new_rows.len() {
+            let row = match self.holes.get(index) {
                 Some(hole) => *hole,
-                None => fresh.start + (at - self.holes.len()) as u32,
+                None => new_rows.start + (index - self.holes.len()) as u32,
             };
             let rows = self.model.rows();
-            let (class, return_time) = (rows.classes[row as usize], rows.returns[row as usize]);
+            let (class, return_time) =
+                (rows.classes[row as usize], rows.return_times[row as usize]);
             if self.model.is_read_only(class) {
                 continue;
             }
@@ -357,17 +383,17 @@ impl<S: SearchModel> Search<S> {
             };
             let rank = if lookahead.reaches_target {
                 RANK_REACHES_TARGET
-            } else if row == blocked {
+            } else if row == blocking_row {
                 RANK_UNBLOCKS
             } else {
                 RANK_OTHER_ROW
             };
             candidates.push((rank << 32 | u64::from(return_time), row));
         }
-        for group in 0..self.used.len() {
-            let used = self.used[group] as usize;
-            let OpenGroup { class, ref calls, .. } = self.model.rows().groups[group];
-            if calls.get(used).is_none_or(|call| *call >= limit) {
+        for group in 0..self.use_counts.len() {
+            let use_count = self.use_counts[group] as usize;
+            let OpenGroup { class, ref call_times, .. } = self.model.rows().groups[group];
+            if call_times.get(use_count).is_none_or(|call| *call >= min_return) {
                 continue;
             }
             self.model.add_candidate(class);
@@ -378,48 +404,50 @@ impl<S: SearchModel> Search<S> {
                 continue;
             }
             let lookahead = self.model.lookahead(self.state, class, history);
-            let Some(lookahead) = lookahead.filter(|lookahead| lookahead.changes) else { continue };
+            let Some(lookahead) = lookahead.filter(|lookahead| lookahead.changes_state) else {
+                continue;
+            };
             let rank = if lookahead.reaches_target { RANK_UNBLOCKS } else { RANK_OTHER_OPEN };
-            candidates.push((rank << 32 | u64::from(OPEN), count + group as u32));
+            candidates.push((rank << 32 | u64::from(OPEN), row_count + group as u32));
         }
-        self.work += (self.holes.len() + fresh.len() + self.used.len()) as u64;
+        self.work += (self.holes.len() + new_rows.len() + self.use_counts.len()) as u64;
         if self.model.is_target_reachable() {
             candidates.sort();
-            self.moves.extend(candidates.iter().map(|(_, step)| *step));
+            self.moves.extend(candidates.iter().map(|(_, move_id)| *move_id));
         }
         candidates.clear();
         self.candidates = candidates;
     }
 
     /// Appends an operation to the linearization.
-    fn linearize(&mut self, step: u32) {
-        let rows = self.model.rows().len() as u32;
-        self.trail.push(step);
-        if step >= rows {
-            self.used[(step - rows) as usize] += 1;
-        } else if step >= self.frontier {
-            self.holes_hash = (self.frontier..step)
+    fn linearize(&mut self, move_id: u32) {
+        let row_count = self.model.rows().len() as u32;
+        self.trail.push(move_id);
+        if move_id >= row_count {
+            self.use_counts[(move_id - row_count) as usize] += 1;
+        } else if move_id >= self.frontier {
+            self.holes_hash = (self.frontier..move_id)
                 .fold(self.holes_hash, |holes_hash, hole| holes_hash ^ hole_hash(hole));
-            self.holes.extend(self.frontier..step);
-            self.frontier = step + 1;
-        } else if let Ok(at) = self.holes.binary_search(&step) {
-            self.holes_hash ^= hole_hash(step);
-            self.holes.remove(at);
+            self.holes.extend(self.frontier..move_id);
+            self.frontier = move_id + 1;
+        } else if let Ok(index) = self.holes.binary_search(&move_id) {
+            self.holes_hash ^= hole_hash(move_id);
+            self.holes.remove(index);
         }
-        self.update_counts(step, true);
+        self.update_counts(move_id, true);
     }
 
     fn backtrack_to(&mut self, frame: Frame) {
-        if self.trail.len() == frame.trail as usize {
+        if self.trail.len() == frame.trail_len as usize {
             return;
         }
-        let rows = self.model.rows().len() as u32;
-        while self.trail.len() > frame.trail as usize {
-            let Some(step) = self.trail.pop() else { return };
-            if step >= rows {
-                self.used[(step - rows) as usize] -= 1;
+        let row_count = self.model.rows().len() as u32;
+        while self.trail.len() > frame.trail_len as usize {
+            let Some(move_id) = self.trail.pop() else { return };
+            if move_id >= row_count {
+                self.use_counts[(move_id - row_count) as usize] -= 1;
             }
-            self.update_counts(step, false);
+            self.update_counts(move_id, false);
         }
         let (frontier, state, holes) = self.memo.read(frame.config);
         (self.frontier, self.state, self.holes_hash) = (frontier, state, frame.holes_hash);
@@ -427,10 +455,10 @@ impl<S: SearchModel> Search<S> {
         self.holes.extend_from_slice(holes);
     }
 
-    fn update_counts(&mut self, step: u32, placed: bool) {
-        let class = self.class_of(step);
-        let returned = (step as usize) < self.model.rows().len();
-        self.model.update_counts(class, returned, placed);
+    fn update_counts(&mut self, move_id: u32, is_linearized: bool) {
+        let class = self.class_of(move_id);
+        let is_completed = (move_id as usize) < self.model.rows().len();
+        self.model.update_counts(class, is_completed, is_linearized);
         self.work += u64::from(!self.model.is_read_only(class));
     }
 }

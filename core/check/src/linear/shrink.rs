@@ -20,7 +20,7 @@ pub(super) struct Shrinker {
     keys: Vec<Symbol>,
     remaining: Vec<u32>,
     culprit: u32,
-    until: u32,
+    cutoff_time: u32,
     chunk_size: usize,
     cursor: usize,
     /// Whether anything was removed since the last single-operation pass began.
@@ -29,28 +29,28 @@ pub(super) struct Shrinker {
 }
 
 impl Shrinker {
-    /// Starts with the operations called by `until`. The culprit is never removed.
+    /// Starts with the operations called by `cutoff_time`. The culprit is never removed.
     pub(super) fn new(
         history: &History,
         keys: &[Symbol],
         operations: &[u32],
-        until: u32,
+        cutoff_time: u32,
         culprit: u32,
     ) -> Self {
         let mut keys = keys.to_vec();
         keys.sort();
         let mut remaining: Vec<u32> = operations.to_vec();
-        remaining.retain(|at| {
-            let operation = &history.operations[*at as usize];
-            let is_relevant = operation.return_time <= until || history.writes(operation);
-            operation.call_time <= until && operation.output != Output::Failed && is_relevant
+        remaining.retain(|index| {
+            let operation = &history.operations[*index as usize];
+            let is_relevant = operation.return_time <= cutoff_time || history.writes(operation);
+            operation.call_time <= cutoff_time && operation.output != Output::Failed && is_relevant
         });
         let chunk_size = (remaining.len() / 2).max(1);
         Self {
             keys,
             remaining,
             culprit,
-            until,
+            cutoff_time,
             chunk_size,
             cursor: 0,
             changed: false,
@@ -82,7 +82,7 @@ impl Shrinker {
                 continue;
             }
             let mut rest = self.remaining.clone();
-            rest.retain(|at| !removed.contains(at));
+            rest.retain(|index| !removed.contains(index));
             self.candidate.clone_from(&rest);
             return Some(rest);
         }
@@ -100,47 +100,48 @@ impl Shrinker {
 
     /// The operations in `range` that can be removed together.
     fn removable(&self, history: &History, range: core::ops::Range<usize>) -> Vec<u32> {
-        let collect_accesses = |at: u32, into: &mut Vec<TimedAccess>| {
-            let operation = self.truncate(&history.operations[at as usize]);
-            let of_keys = |access: &Access| self.keys.binary_search(&access.key).is_ok();
+        let collect_accesses = |index: u32, accesses: &mut Vec<TimedAccess>| {
+            let operation = self.truncate(&history.operations[index as usize]);
+            let is_checked_key = |access: &Access| self.keys.binary_search(&access.key).is_ok();
             let times = (operation.call_time, operation.return_time);
             let timed = |access| TimedAccess { access, call_time: times.0, return_time: times.1 };
-            into.extend(history.accesses_of(&operation).filter(of_keys).map(timed));
+            accesses.extend(history.accesses_of(&operation).filter(is_checked_key).map(timed));
         };
         let mut retained: Vec<TimedAccess> = Vec::new();
-        for (at, operation) in self.remaining.iter().enumerate() {
-            if !range.contains(&at) || *operation == self.culprit {
+        for (index, operation) in self.remaining.iter().enumerate() {
+            if !range.contains(&index) || *operation == self.culprit {
                 collect_accesses(*operation, &mut retained);
             }
         }
         let mut removed: Vec<u32> = Vec::new();
-        let mut tried: Vec<TimedAccess> = Vec::new();
+        let mut op_accesses: Vec<TimedAccess> = Vec::new();
         // Iterate backwards: a retained write may depend on an earlier one. Reads are always
         // removed, so they pin nothing.
-        let writes = |at: u32| {
-            let operation = self.truncate(&history.operations[at as usize]);
+        let writes = |index: u32| {
+            let operation = self.truncate(&history.operations[index as usize]);
             history.accesses_of(&operation).any(|access| may_write(&access))
         };
-        let all = range.rev().map(|at| self.remaining[at]).filter(|at| *at != self.culprit);
-        for at in all {
-            tried.clear();
-            collect_accesses(at, &mut tried);
+        let chunk_ops =
+            range.rev().map(|index| self.remaining[index]).filter(|index| *index != self.culprit);
+        for index in chunk_ops {
+            op_accesses.clear();
+            collect_accesses(index, &mut op_accesses);
             let is_needed = |write: &TimedAccess| {
                 may_write(&write.access) && write.may_be_observed(&retained, history)
             };
-            if writes(at) && tried.iter().any(is_needed) {
-                retained.append(&mut tried);
+            if writes(index) && op_accesses.iter().any(is_needed) {
+                retained.append(&mut op_accesses);
             } else {
-                removed.push(at);
+                removed.push(index);
             }
         }
         removed
     }
 
-    /// Treats an operation that returns after `until` as open.
+    /// Treats an operation that returns after `cutoff_time` as open.
     fn truncate(&self, operation: &Operation) -> Operation {
         let mut operation = *operation;
-        if operation.return_time > self.until {
+        if operation.return_time > self.cutoff_time {
             (operation.output, operation.return_time) = (Output::Unknown, OPEN);
         }
         operation
@@ -157,17 +158,20 @@ impl TimedAccess {
     /// Whether any of `others` prevents removing this write.
     fn may_be_observed(&self, others: &[Self], history: &History) -> bool {
         let key = self.access.key;
-        let all = || others.iter().filter(|other| other.access.key == key);
-        let later =
-            all().filter(|other| other.call_time > self.return_time && overwrites(&other.access));
+        let same_key = || others.iter().filter(|other| other.access.key == key);
+        let later_overwrites = same_key()
+            .filter(|other| other.call_time > self.return_time && overwrites(&other.access));
         let value = written_value(&self.access);
         let rewritten = value.is_some()
-            && all().any(|other| {
+            && same_key().any(|other| {
                 other.call_time > self.call_time && written_value(&other.access) == value
             });
-        let overwritten_at =
-            later.map(|other| other.return_time).min().filter(|_| rewritten).unwrap_or(OPEN);
-        all().any(|other| {
+        let overwritten_at = later_overwrites
+            .map(|other| other.return_time)
+            .min()
+            .filter(|_| rewritten)
+            .unwrap_or(OPEN);
+        same_key().any(|other| {
             other.call_time < overwritten_at && may_affect(&self.access, &other.access, history)
         })
     }
@@ -179,14 +183,14 @@ fn may_write(access: &Access) -> bool {
 
 /// Whether the access definitely replaced the previous value.
 fn overwrites(access: &Access) -> bool {
-    matches!(access.input, Input::Put(_) | Input::Delete | Input::Cas(..))
+    matches!(access.input, Input::Put(_) | Input::Delete | Input::Cas { .. })
         && access.output == Output::Done
 }
 
 /// The resulting value, if independent of the previous one.
 fn written_value(access: &Access) -> Option<Symbol> {
     match access.input {
-        Input::Put(value) | Input::Cas(_, value) if may_write(access) => Some(value),
+        Input::Put(value) | Input::Cas { new: value, .. } if may_write(access) => Some(value),
         Input::Delete => Some(ABSENT),
         _ => None,
     }
@@ -197,10 +201,12 @@ fn may_affect(write: &Access, other: &Access, history: &History) -> bool {
     let text = |symbol: Symbol| history.symbols.text(symbol);
     // The value that `other` read or compared with.
     let observed = match (other.input, other.output) {
-        (Input::Get | Input::Cas(..), Output::Found(found)) => Some(found),
-        (Input::Cas(from, _), Output::Done | Output::Unknown) => Some(from),
+        (Input::Get | Input::Cas { .. }, Output::Found(found)) => Some(found),
+        (Input::Cas { expected: from, .. }, Output::Done | Output::Unknown) => Some(from),
         // Negative and versioned reads may depend on any write.
-        (_, Output::Mismatch) | (Input::PutAt(..), _) | (_, Output::FoundAt(..)) => return true,
+        (_, Output::Mismatch)
+        | (Input::PutIfVersion { .. }, _)
+        | (_, Output::FoundVersioned { .. }) => return true,
         _ => None,
     };
     let Some(observed) = observed else { return false };

@@ -25,7 +25,7 @@ pub(super) struct SingleKeyModel {
     zones: Zones,
     /// The state required by the next operation to return.
     target: Option<StateId>,
-    reachable: bool,
+    target_reachable: bool,
 }
 
 impl SingleKeyModel {
@@ -38,7 +38,7 @@ impl SingleKeyModel {
             unproducible: 0,
             zones: Zones::new(&key_history),
             target: None,
-            reachable: true,
+            target_reachable: true,
             key_history,
         };
         let states = 0..model.consumers.len() as StateId;
@@ -62,12 +62,13 @@ impl SingleKeyModel {
     }
 
     fn is_unproducible(&self, state: StateId) -> bool {
-        let at = state as usize;
-        self.consumers.get(at).is_some_and(|consumers| *consumers > 0) && self.producers[at] == 0
+        let index = state as usize;
+        self.consumers.get(index).is_some_and(|consumers| *consumers > 0)
+            && self.producers[index] == 0
     }
 
-    fn update_unproducible(&mut self, state: StateId, before: bool) {
-        match (before, self.is_unproducible(state)) {
+    fn update_unproducible(&mut self, state: StateId, was_unproducible: bool) {
+        match (was_unproducible, self.is_unproducible(state)) {
             (false, true) => self.unproducible += 1,
             (true, false) => self.unproducible -= 1,
             _ => {}
@@ -85,7 +86,7 @@ impl SearchModel for SingleKeyModel {
     }
 
     fn initial_state(&self) -> StateId {
-        self.key_history.start
+        self.key_history.initial_state
     }
 
     fn has_contradiction(&self) -> bool {
@@ -106,24 +107,25 @@ impl SearchModel for SingleKeyModel {
 
     fn lookahead(&mut self, state: StateId, class: u32, history: &History) -> Option<Lookahead> {
         let next = self.step(state, class, history)?;
-        let ahead = Lookahead { changes: next != state, reaches_target: self.target == Some(next) };
-        self.zones.may_begin(next).then_some(ahead)
+        let lookahead =
+            Lookahead { changes_state: next != state, reaches_target: self.target == Some(next) };
+        self.zones.may_begin(next).then_some(lookahead)
     }
 
     fn set_target(&mut self, row: u32, state: StateId) {
         self.target =
             self.key_history.effects.get(row as usize).and_then(|effect| effect.required_state());
-        self.reachable =
+        self.target_reachable =
             !self.key_history.producers_known || self.target.is_none_or(|it| it == state);
     }
 
     fn add_candidate(&mut self, class: u32) {
-        self.reachable |=
+        self.target_reachable |=
             self.target.is_some_and(|it| self.key_history.produces(class).contains(&it));
     }
 
     fn is_target_reachable(&self) -> bool {
-        self.reachable
+        self.target_reachable
     }
 
     fn dead_write(&self, class: u32) -> DeadWrite {
@@ -138,33 +140,34 @@ impl SearchModel for SingleKeyModel {
         self.is_dead_write(class)
     }
 
-    fn update_counts(&mut self, class: u32, returned: bool, placed: bool) {
+    fn update_counts(&mut self, class: u32, is_completed: bool, is_linearized: bool) {
         let effect = self.effect(class);
-        if let Some(state) = effect.required_state().filter(|_| returned) {
-            let before = self.is_unproducible(state);
-            adjust_count(&mut self.consumers[state as usize], placed);
-            adjust_count(&mut self.total_consumers, placed);
-            self.update_unproducible(state, before);
+        if let Some(state) = effect.required_state().filter(|_| is_completed) {
+            let was_unproducible = self.is_unproducible(state);
+            adjust_count(&mut self.consumers[state as usize], is_linearized);
+            adjust_count(&mut self.total_consumers, is_linearized);
+            self.update_unproducible(state, was_unproducible);
         }
         if effect.is_read_only() {
             return;
         }
         if effect.may_reset() {
-            adjust_count(&mut self.resets, placed);
+            adjust_count(&mut self.resets, is_linearized);
         }
-        for at in 0..self.key_history.produces(class).len() {
-            let state = self.key_history.produces(class)[at];
-            let before = self.is_unproducible(state);
-            adjust_count(&mut self.producers[state as usize], placed);
-            self.zones.begin(state, placed);
-            self.update_unproducible(state, before);
+        for index in 0..self.key_history.produces(class).len() {
+            let state = self.key_history.produces(class)[index];
+            let was_unproducible = self.is_unproducible(state);
+            adjust_count(&mut self.producers[state as usize], is_linearized);
+            self.zones.set_begun(state, is_linearized);
+            self.update_unproducible(state, was_unproducible);
         }
     }
 
     fn is_dead_end(&self, state: StateId) -> bool {
         // The current state needs no producer.
-        let here = u32::from(self.key_history.producers_known && self.is_unproducible(state));
-        self.key_history.producers_known && self.unproducible > here
+        let exempt_count =
+            u32::from(self.key_history.producers_known && self.is_unproducible(state));
+        self.key_history.producers_known && self.unproducible > exempt_count
             || state == UNOBSERVED && self.total_consumers > 0 && self.resets == 0
     }
 
@@ -173,10 +176,10 @@ impl SearchModel for SingleKeyModel {
     }
 }
 
-fn adjust_count(number: &mut u32, placed: bool) {
-    if placed {
-        *number -= 1;
+fn adjust_count(remaining: &mut u32, is_linearized: bool) {
+    if is_linearized {
+        *remaining -= 1;
     } else {
-        *number += 1;
+        *remaining += 1;
     }
 }

@@ -38,7 +38,7 @@ impl StateSpace {
         observed.sort();
         observed.dedup();
         observed.retain(|symbol| *symbol != ABSENT);
-        observed.sort_by(|one, two| symbols.text(*one).cmp(symbols.text(*two)));
+        observed.sort_by(|left, right| symbols.text(*left).cmp(symbols.text(*right)));
         let sentinel = (u32::MAX, u32::MAX);
         Self {
             observed,
@@ -66,8 +66,8 @@ impl StateSpace {
 
     /// Returns `None` for `MISSING` and `UNOBSERVED`.
     pub(super) fn text<'a>(&self, state: StateId, symbols: &'a SymbolTable) -> Option<&'a str> {
-        let (first, len) = self.states[state as usize];
-        symbols.text(*self.observed.get(first as usize)?).get(..len as usize)
+        let (value_index, len) = self.states[state as usize];
+        symbols.text(*self.observed.get(value_index as usize)?).get(..len as usize)
     }
 
     /// Each observed value without the prefix it shares with its predecessor, except for at least
@@ -77,15 +77,15 @@ impl StateSpace {
         symbols: &'a SymbolTable,
         overlap: usize,
     ) -> Vec<&'a [u8]> {
-        let mut before: &[u8] = &[];
-        let piece = |symbol: &Symbol| {
+        let mut previous: &[u8] = &[];
+        let distinct_suffix = |symbol: &Symbol| {
             let value = symbols.text(*symbol).as_bytes();
-            let blocks = value.chunks_exact(BLOCK_BYTES).zip(before.chunks_exact(BLOCK_BYTES));
-            let same = BLOCK_BYTES * blocks.take_while(|(one, other)| one == other).count();
-            before = value;
-            &value[same.saturating_sub(overlap)..]
+            let blocks = value.chunks_exact(BLOCK_BYTES).zip(previous.chunks_exact(BLOCK_BYTES));
+            let shared_len = BLOCK_BYTES * blocks.take_while(|(left, right)| left == right).count();
+            previous = value;
+            &value[shared_len.saturating_sub(overlap)..]
         };
-        self.observed.iter().map(piece).collect()
+        self.observed.iter().map(distinct_suffix).collect()
     }
 
     /// Interns a versioned state.
@@ -116,12 +116,12 @@ impl StateSpace {
         loop {
             match self.append_cache[slot] {
                 (_, _, 0) => break,
-                (from, by, to) if from == state && by == suffix.0 => return to - 1,
+                (from, suffix_id, to) if from == state && suffix_id == suffix.0 => return to - 1,
                 _ => slot = (slot + 1) & mask,
             }
         }
-        let (first, len) = self.states[state as usize];
-        let to = self.extend_prefix(first, len, symbols.text(suffix), symbols);
+        let (value_index, len) = self.states[state as usize];
+        let to = self.extend_prefix(value_index, len, symbols.text(suffix), symbols);
         self.cache_append(state, suffix.0, to);
         to
     }
@@ -129,29 +129,35 @@ impl StateSpace {
     /// The state for the first `len` bytes of `observed[first]` followed by `suffix`.
     fn extend_prefix(
         &mut self,
-        first: u32,
+        value_index: u32,
         len: u32,
         suffix: &str,
         symbols: &SymbolTable,
     ) -> StateId {
         let suffix = suffix.as_bytes();
-        let known = len as usize;
-        let base = self.observed.get(first as usize).map_or("", |symbol| symbols.text(*symbol));
-        let prefix = base.as_bytes().get(..known).unwrap_or_default();
+        let prefix_len = len as usize;
+        let base =
+            self.observed.get(value_index as usize).map_or("", |symbol| symbols.text(*symbol));
+        let prefix = base.as_bytes().get(..prefix_len).unwrap_or_default();
         // Binary search for the lower bound of the concatenation.
-        let below = |symbol: &Symbol| {
+        let sorts_before = |symbol: &Symbol| {
             let text = symbols.text(*symbol).as_bytes();
-            match text.get(..known) {
-                Some(start) if start == prefix => text[known..] < *suffix,
+            match text.get(..prefix_len) {
+                Some(start) if start == prefix => text[prefix_len..] < *suffix,
                 _ => text < prefix,
             }
         };
-        let at = first as usize + self.observed[first as usize..].partition_point(below);
-        let is_prefix = self.observed.get(at).is_some_and(|symbol| {
+        let index = value_index as usize
+            + self.observed[value_index as usize..].partition_point(sorts_before);
+        let is_prefix = self.observed.get(index).is_some_and(|symbol| {
             let text = symbols.text(*symbol).as_bytes();
-            text.starts_with(prefix) && text[known..].starts_with(suffix)
+            text.starts_with(prefix) && text[prefix_len..].starts_with(suffix)
         });
-        if is_prefix { self.intern((at as u32, (known + suffix.len()) as u32)) } else { UNOBSERVED }
+        if is_prefix {
+            self.intern((index as u32, (prefix_len + suffix.len()) as u32))
+        } else {
+            UNOBSERVED
+        }
     }
 
     /// Interns an entry of `states`.
@@ -159,9 +165,9 @@ impl StateSpace {
         if self.states.len() * 2 > self.table.len() {
             let size = self.table.len() * 2;
             self.table = alloc::vec![0; size];
-            for at in RESERVED_STATES..self.states.len() as u32 {
-                let slot = self.slot(self.states[at as usize]);
-                self.table[slot] = at;
+            for index in RESERVED_STATES..self.states.len() as u32 {
+                let slot = self.slot(self.states[index as usize]);
+                self.table[slot] = index;
             }
         }
         let slot = self.slot(key);
@@ -181,25 +187,25 @@ impl StateSpace {
         slot
     }
 
-    fn cache_append(&mut self, from: u32, by: u32, to: u32) {
+    fn cache_append(&mut self, from: u32, suffix_id: u32, to: u32) {
         self.append_cache_len += 1;
         if self.append_cache_len * 2 > self.append_cache.len() {
-            let larger = alloc::vec![(0, 0, 0); self.append_cache.len() * 2];
-            let smaller = core::mem::replace(&mut self.append_cache, larger);
-            for step in smaller.into_iter().filter(|(_, _, to)| *to > 0) {
-                self.insert_cached(step);
+            let new_cache = alloc::vec![(0, 0, 0); self.append_cache.len() * 2];
+            let old_cache = core::mem::replace(&mut self.append_cache, new_cache);
+            for entry in old_cache.into_iter().filter(|(_, _, to)| *to > 0) {
+                self.insert_cached(entry);
             }
         }
-        self.insert_cached((from, by, to + 1));
+        self.insert_cached((from, suffix_id, to + 1));
     }
 
-    fn insert_cached(&mut self, step: (u32, u32, u32)) {
+    fn insert_cached(&mut self, entry: (u32, u32, u32)) {
         let mask = self.append_cache.len() - 1;
-        let mut slot = mix(u64::from(step.0) << 32 | u64::from(step.1)) as usize & mask;
+        let mut slot = mix(u64::from(entry.0) << 32 | u64::from(entry.1)) as usize & mask;
         while self.append_cache[slot].2 > 0 {
             slot = (slot + 1) & mask;
         }
-        self.append_cache[slot] = step;
+        self.append_cache[slot] = entry;
     }
 }
 
@@ -213,16 +219,16 @@ mod tests {
         let [ab, abc, x, a, b, c] =
             ["ab", "abc", "x", "a", "b", "c"].map(|text| symbols.intern(text));
         let mut space = StateSpace::new(alloc::vec![x, abc, ab, ABSENT, ab], &symbols);
-        let one = space.value_state(a, &symbols);
-        assert!(one > UNOBSERVED, "`a` is a prefix of the observed values");
-        assert_eq!(space.append(MISSING, a, &symbols), one);
-        let two = space.append(one, b, &symbols);
-        assert_eq!(two, space.value_state(ab, &symbols));
-        let three = space.append(two, c, &symbols);
-        assert_eq!(three, space.value_state(abc, &symbols));
-        assert_eq!(space.append(one, b, &symbols), two, "the cached result should match");
-        assert_eq!(space.append(one, c, &symbols), UNOBSERVED);
-        assert_eq!(space.append(three, c, &symbols), UNOBSERVED);
+        let state_a = space.value_state(a, &symbols);
+        assert!(state_a > UNOBSERVED, "`a` is a prefix of the observed values");
+        assert_eq!(space.append(MISSING, a, &symbols), state_a);
+        let state_ab = space.append(state_a, b, &symbols);
+        assert_eq!(state_ab, space.value_state(ab, &symbols));
+        let state_abc = space.append(state_ab, c, &symbols);
+        assert_eq!(state_abc, space.value_state(abc, &symbols));
+        assert_eq!(space.append(state_a, b, &symbols), state_ab, "the cached result should match");
+        assert_eq!(space.append(state_a, c, &symbols), UNOBSERVED);
+        assert_eq!(space.append(state_abc, c, &symbols), UNOBSERVED);
         assert_eq!(space.value_state(b, &symbols), UNOBSERVED);
         assert_ne!(space.value_state(x, &symbols), UNOBSERVED);
         assert_eq!(space.value_state(ABSENT, &symbols), MISSING);

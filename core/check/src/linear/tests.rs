@@ -6,44 +6,49 @@ use crate::{ABSENT, Operation, Symbol, SymbolTable};
 use shardlab_base::Rng;
 
 /// Whether the history up to `cutoff_time` is linearizable, by trying every order.
-fn brute_force<M: Model>(model: &M, history: &History, until: u32) -> bool {
-    let mut rest: Vec<Operation> = history.operations.clone();
-    rest.retain(|operation| operation.call_time <= until && operation.output != Output::Failed);
-    for operation in &mut rest {
-        if operation.return_time > until {
+fn brute_force<M: Model>(model: &M, history: &History, cutoff_time: u32) -> bool {
+    let mut remaining: Vec<Operation> = history.operations.clone();
+    remaining.retain(|operation| {
+        operation.call_time <= cutoff_time && operation.output != Output::Failed
+    });
+    for operation in &mut remaining {
+        if operation.return_time > cutoff_time {
             (operation.return_time, operation.output) = (OPEN, Output::Unknown);
         }
     }
     let start =
         (history.initial_value != ABSENT).then(|| history.symbols.text(history.initial_value));
-    can_linearize(model, &history.symbols, &rest, &model.start(start))
+    can_linearize(model, &history.symbols, &remaining, &model.initial_state(start))
 }
 
 fn can_linearize<M: Model>(
     model: &M,
     symbols: &SymbolTable,
-    rest: &[Operation],
+    remaining: &[Operation],
     state: &M::State,
 ) -> bool {
-    if rest.iter().all(Operation::is_open) {
+    if remaining.iter().all(Operation::is_open) {
         return true;
     }
-    let first = rest.iter().map(|operation| operation.return_time).min().unwrap_or(OPEN);
-    rest.iter().enumerate().filter(|(_, next)| next.call_time < first).any(|(at, next)| {
-        model.step(state, next.input, next.output, symbols).is_some_and(|state| {
-            let mut rest = rest.to_vec();
-            rest.remove(at);
-            can_linearize(model, symbols, &rest, &state)
-        })
-    })
+    let earliest_return =
+        remaining.iter().map(|operation| operation.return_time).min().unwrap_or(OPEN);
+    remaining.iter().enumerate().filter(|(_, next)| next.call_time < earliest_return).any(
+        |(index, next)| {
+            model.step(state, next.input, next.output, symbols).is_some_and(|state| {
+                let mut remaining = remaining.to_vec();
+                remaining.remove(index);
+                can_linearize(model, symbols, &remaining, &state)
+            })
+        },
+    )
 }
 
 /// Simulates random clients, occasionally corrupting or losing a response.
 struct HistoryGenerator {
     rng: Rng,
-    object: ModelKind,
+    model_kind: ModelKind,
     /// Number of distinct values; 0 makes every write unique.
-    values: u64,
+    value_count: u64,
     corrupt_percent: u64,
     loss_percent: u64,
 }
@@ -52,9 +57,11 @@ impl HistoryGenerator {
     fn history(&mut self, operations: usize, clients: u64) -> History {
         let mut history = History::default();
         let key = history.symbols.intern("x");
-        let texts = ["a", "b", "ab", "c", "ba"].iter().take(self.values as usize);
-        let unique = ["d", "e", "f", "g", "h", "i", "j", "k"].iter().filter(|_| self.values == 0);
-        let mut fresh = unique.clone().map(|text| history.symbols.intern(text)).collect::<Vec<_>>();
+        let texts = ["a", "b", "ab", "c", "ba"].iter().take(self.value_count as usize);
+        let unique =
+            ["d", "e", "f", "g", "h", "i", "j", "k"].iter().filter(|_| self.value_count == 0);
+        let mut unused_values =
+            unique.clone().map(|text| history.symbols.intern(text)).collect::<Vec<_>>();
         let values: Vec<Symbol> =
             texts.chain(unique).map(|text| history.symbols.intern(text)).collect();
         for client in 0..clients {
@@ -71,7 +78,7 @@ impl HistoryGenerator {
             match open[client] {
                 None if history.operations.len() < operations => {
                     open[client] = Some((history.operations.len(), None));
-                    let input = self.input(&values, fresh.pop(), (state, version));
+                    let input = self.input(&values, unused_values.pop(), (state, version));
                     history.operations.push(Operation {
                         client: client as u32,
                         key,
@@ -85,10 +92,10 @@ impl HistoryGenerator {
                     time += 1;
                 }
                 None => {}
-                Some((at, None)) => {
-                    let answer = match history.operations[at].input {
-                        Input::Get if self.object == ModelKind::Versioned => {
-                            Output::FoundAt(version, state)
+                Some((index, None)) => {
+                    let output = match history.operations[index].input {
+                        Input::Get if self.model_kind == ModelKind::Versioned => {
+                            Output::FoundVersioned { version, value: state }
                         }
                         Input::Get => Output::Found(state),
                         Input::Put(value) => {
@@ -105,42 +112,47 @@ impl HistoryGenerator {
                             state = ABSENT;
                             Output::Done
                         }
-                        Input::Cas(from, to) if from == state => {
+                        Input::Cas { expected: from, new: to } if from == state => {
                             state = to;
                             Output::Done
                         }
-                        Input::Cas(..) if self.rng.below(2) == 0 => Output::Mismatch,
-                        Input::Cas(..) => Output::Found(state),
-                        Input::PutAt(at, value) if at == version => {
+                        Input::Cas { .. } if self.rng.below(2) == 0 => Output::Mismatch,
+                        Input::Cas { .. } => Output::Found(state),
+                        Input::PutIfVersion { version: expected_version, value }
+                            if expected_version == version =>
+                        {
                             (state, version) = (value, version + 1);
                             Output::Done
                         }
-                        Input::PutAt(..) => Output::Mismatch,
-                        Input::Transaction(_) | Input::Batch(..) => Output::Failed,
+                        Input::PutIfVersion { .. } => Output::Mismatch,
+                        Input::Transaction(_) | Input::Batch { .. } => Output::Failed,
                     };
-                    open[client] = Some((at, Some(answer)));
+                    open[client] = Some((index, Some(output)));
                 }
-                Some((at, Some(answer))) => {
+                Some((index, Some(output))) => {
                     open[client] = None;
                     if self.rng.below(100) < self.loss_percent {
                         continue;
                     }
-                    let answer = match answer {
+                    let output = match output {
                         Output::Found(_) if self.rng.below(100) < self.corrupt_percent => {
                             Output::Found(values[self.rng.below(values.len() as u64) as usize])
                         }
-                        Output::FoundAt(at, found)
+                        Output::FoundVersioned { version: read_version, value: found }
                             if self.rng.below(100) < self.corrupt_percent =>
                         {
-                            Output::FoundAt(at.saturating_sub(self.rng.below(2) as u32), found)
+                            Output::FoundVersioned {
+                                version: read_version.saturating_sub(self.rng.below(2) as u32),
+                                value: found,
+                            }
                         }
                         Output::Mismatch if self.rng.below(100) < self.corrupt_percent => {
                             Output::Done
                         }
-                        answer => answer,
+                        output => output,
                     };
-                    let operation = &mut history.operations[at];
-                    (operation.output, operation.return_time) = (answer, time);
+                    let operation = &mut history.operations[index];
+                    (operation.output, operation.return_time) = (output, time);
                     operation.return_ref = time;
                     time += 1;
                 }
@@ -156,18 +168,20 @@ impl HistoryGenerator {
         (current, version): (Symbol, u32),
     ) -> Input {
         let mut value = || values[self.rng.below(values.len() as u64) as usize];
-        let (one, two) = (value(), value());
-        let write = unique.unwrap_or(one);
-        match (self.object, self.rng.below(10)) {
+        let (first_value, second_value) = (value(), value());
+        let write = unique.unwrap_or(first_value);
+        match (self.model_kind, self.rng.below(10)) {
             (_, 0..4) => Input::Get,
-            (ModelKind::Versioned, _) => {
-                Input::PutAt((version + self.rng.below(2) as u32).saturating_sub(1), write)
-            }
+            (ModelKind::Versioned, _) => Input::PutIfVersion {
+                version: (version + self.rng.below(2) as u32).saturating_sub(1),
+                value: write,
+            },
             (ModelKind::Register, _) | (_, 4 | 5) => Input::Put(write),
-            (ModelKind::CasRegister, 6) => Input::Cas(ABSENT, write),
-            (ModelKind::CasRegister, _) | (_, 6) => {
-                unique.map_or(Input::Cas(one, two), |unique| Input::Cas(current, unique))
-            }
+            (ModelKind::CasRegister, 6) => Input::Cas { expected: ABSENT, new: write },
+            (ModelKind::CasRegister, _) | (_, 6) => unique
+                .map_or(Input::Cas { expected: first_value, new: second_value }, |unique| {
+                    Input::Cas { expected: current, new: unique }
+                }),
             (ModelKind::Store, 7) => Input::Delete,
             (ModelKind::Store, _) => Input::Append(write),
         }
@@ -176,149 +190,169 @@ impl HistoryGenerator {
 
 /// Compares the checker with brute force. Returns the numbers of linearizable and non-linearizable
 /// histories.
-fn compare<M: Model>(model: &M, object: ModelKind, rounds: u64) -> (u32, u32) {
-    compare_with(model, object, rounds, |rng| 1 + rng.below(5))
+fn compare<M: Model>(model: &M, model_kind: ModelKind, rounds: u64) -> (u32, u32) {
+    compare_with(model, model_kind, rounds, |rng| 1 + rng.below(5))
 }
 
 fn compare_with<M: Model>(
     model: &M,
-    object: ModelKind,
+    model_kind: ModelKind,
     rounds: u64,
-    values: fn(&mut Rng) -> u64,
+    value_count: fn(&mut Rng) -> u64,
 ) -> (u32, u32) {
-    let (mut yes, mut no) = (0, 0);
+    let (mut linearizable, mut violations) = (0, 0);
     for seed in 0..rounds {
         let mut rng = Rng::derive(seed, 77);
-        let (values, corrupt_percent, loss_percent) =
-            (values(&mut rng), rng.below(50), rng.below(40));
+        let (value_count, corrupt_percent, loss_percent) =
+            (value_count(&mut rng), rng.below(50), rng.below(40));
         let (operations, clients) = (2 + rng.below(7) as usize, 2 + rng.below(4));
-        let mut generator = HistoryGenerator { rng, object, values, corrupt_percent, loss_percent };
+        let mut generator =
+            HistoryGenerator { rng, model_kind, value_count, corrupt_percent, loss_percent };
         let history = Rc::new(generator.history(operations, clients));
         let expected = brute_force(model, &history, OPEN);
-        let mut checker = run_checker(&history, object);
+        let mut checker = run_checker(&history, model_kind);
         match checker.verdict() {
             Some(Verdict::Linearizable) => {
                 assert!(expected, "seed {seed}: {history:?}");
                 assert_linearization(model, &history, &checker.partitions()[0].order, OPEN);
-                yes += 1;
+                linearizable += 1;
             }
             Some(Verdict::NotLinearizable) => {
                 assert!(!expected, "seed {seed}: {history:?}");
-                check_violation(model, &history, checker.violation().expect("violation should be explained"));
-                no += 1;
+                check_violation(
+                    model,
+                    &history,
+                    checker.violation().expect("violation should be explained"),
+                );
+                violations += 1;
             }
             other => panic!("seed {seed}: {other:?}"),
         }
         assert!(checker.advance(1), "a finished checker should stay finished");
     }
-    (yes, no)
+    (linearizable, violations)
 }
 
-fn run_checker(history: &Rc<History>, object: ModelKind) -> LinearizabilityChecker {
-    let checker = LinearizabilityChecker::new(history.clone(), object, Budget::default());
+fn run_checker(history: &Rc<History>, model_kind: ModelKind) -> LinearizabilityChecker {
+    let checker = LinearizabilityChecker::new(history.clone(), model_kind, Budget::default());
     let mut checker = checker.expect("model should support all operations");
     while !checker.advance(7) {}
     checker
 }
 
 /// Asserts that `order` is legal, respects real time and includes every completed operation.
-fn assert_linearization<M: Model>(model: &M, history: &History, order: &[u32], until: u32) {
-    let mut seen = history.clone();
-    for operation in &mut seen.operations {
-        if operation.return_time > until {
+fn assert_linearization<M: Model>(model: &M, history: &History, order: &[u32], cutoff_time: u32) {
+    let mut truncated = history.clone();
+    for operation in &mut truncated.operations {
+        if operation.return_time > cutoff_time {
             (operation.return_time, operation.output) = (OPEN, Output::Unknown);
         }
     }
-    assert!(replay(model, &seen, order).is_ok(), "{order:?} of {seen:?}");
-    let operation = |at: u32| &seen.operations[at as usize];
-    for (at, later) in order.iter().enumerate() {
-        for earlier in &order[..at] {
+    assert!(replay(model, &truncated, order).is_ok(), "{order:?} of {truncated:?}");
+    let operation = |index: u32| &truncated.operations[index as usize];
+    for (index, later) in order.iter().enumerate() {
+        for earlier in &order[..index] {
             assert!(
                 operation(*later).return_time > operation(*earlier).call_time,
-                "{order:?} of {seen:?}"
+                "{order:?} of {truncated:?}"
             );
         }
     }
-    for (at, operation) in (0..).zip(&seen.operations) {
-        let must = !operation.is_open() && operation.output != Output::Failed;
-        assert!(!must || order.contains(&at), "{at} is not in {order:?} of {seen:?}");
+    for (index, operation) in (0..).zip(&truncated.operations) {
+        let is_required = !operation.is_open() && operation.output != Output::Failed;
+        assert!(
+            !is_required || order.contains(&index),
+            "{index} is not in {order:?} of {truncated:?}"
+        );
     }
 }
 
 fn check_violation<M: Model>(model: &M, history: &History, violation: &Violation) {
     let culprit = history.operations[violation.culprit as usize];
-    assert!(!brute_force(model, history, culprit.return_time), "history should be non-linearizable once the culprit returns");
-    assert!(brute_force(model, history, culprit.return_time - 1), "history should be linearizable before the culprit returns");
+    assert!(
+        !brute_force(model, history, culprit.return_time),
+        "history should be non-linearizable once the culprit returns"
+    );
+    assert!(
+        brute_force(model, history, culprit.return_time - 1),
+        "history should be linearizable before the culprit returns"
+    );
     assert_linearization(model, history, &violation.order, culprit.return_time - 1);
-    let part = |operations: &[u32]| History {
-        operations: operations.iter().map(|at| history.operations[*at as usize]).collect(),
+    let subhistory = |operations: &[u32]| History {
+        operations: operations.iter().map(|index| history.operations[*index as usize]).collect(),
         ..history.clone()
     };
     assert!(
-        !brute_force(model, &part(&violation.counterexample), culprit.return_time),
+        !brute_force(model, &subhistory(&violation.counterexample), culprit.return_time),
         "{violation:?} {history:?}"
     );
     assert!(violation.counterexample.contains(&violation.culprit) && violation.is_minimal);
     // Minimality: every remaining read is necessary.
-    for out in &violation.counterexample {
-        let operation = history.operations[*out as usize];
-        if !history.writes(&operation) && *out != violation.culprit {
-            let mut rest = violation.counterexample.clone();
-            rest.retain(|at| at != out);
-            assert!(brute_force(model, &part(&rest), culprit.return_time), "counterexample is not minimal: operation {out} is removable");
+    for removed in &violation.counterexample {
+        let operation = history.operations[*removed as usize];
+        if !history.writes(&operation) && *removed != violation.culprit {
+            let mut remaining = violation.counterexample.clone();
+            remaining.retain(|index| index != removed);
+            assert!(
+                brute_force(model, &subhistory(&remaining), culprit.return_time),
+                "counterexample is not minimal: operation {removed} is removable"
+            );
         }
     }
 }
 
 #[test]
 fn register_matches_brute_force() {
-    let (yes, no) = compare(&Register, ModelKind::Register, 20_000);
-    assert!(yes > 1_500 && no > 1_000, "{yes} {no}");
+    let (linearizable, violations) = compare(&Register, ModelKind::Register, 20_000);
+    assert!(linearizable > 1_500 && violations > 1_000, "{linearizable} {violations}");
 }
 
 #[test]
 fn cas_register_matches_brute_force() {
-    let (yes, no) = compare(&CasRegister, ModelKind::CasRegister, 8_000);
-    assert!(yes > 1_500 && no > 1_000, "{yes} {no}");
+    let (linearizable, violations) = compare(&CasRegister, ModelKind::CasRegister, 8_000);
+    assert!(linearizable > 1_500 && violations > 1_000, "{linearizable} {violations}");
 }
 
 #[test]
 fn store_matches_brute_force() {
-    let (yes, no) = compare(&KvEntry, ModelKind::Store, 20_000);
-    assert!(yes > 1_500 && no > 1_000, "{yes} {no}");
+    let (linearizable, violations) = compare(&KvEntry, ModelKind::Store, 20_000);
+    assert!(linearizable > 1_500 && violations > 1_000, "{linearizable} {violations}");
 }
 
 #[test]
 fn versioned_store_matches_brute_force() {
-    let (yes, no) = compare(&VersionedEntry, ModelKind::Versioned, 6_000);
-    assert!(yes > 1_500 && no > 500, "{yes} {no}");
+    let (linearizable, violations) = compare(&VersionedEntry, ModelKind::Versioned, 6_000);
+    assert!(linearizable > 1_500 && violations > 500, "{linearizable} {violations}");
 }
 
 #[test]
 fn unique_values_match_brute_force() {
-    let (yes, no) = compare_with(&Register, ModelKind::Register, 20_000, |_| 0);
-    assert!(yes > 1_500 && no > 1_000, "{yes} {no}");
-    let (yes, no) = compare_with(&CasRegister, ModelKind::CasRegister, 20_000, |_| 0);
-    assert!(yes > 1_500 && no > 1_000, "{yes} {no}");
-    let (yes, no) = compare_with(&KvEntry, ModelKind::Store, 20_000, |_| 0);
-    assert!(yes > 1_500 && no > 1_000, "{yes} {no}");
+    let (linearizable, violations) = compare_with(&Register, ModelKind::Register, 20_000, |_| 0);
+    assert!(linearizable > 1_500 && violations > 1_000, "{linearizable} {violations}");
+    let (linearizable, violations) =
+        compare_with(&CasRegister, ModelKind::CasRegister, 20_000, |_| 0);
+    assert!(linearizable > 1_500 && violations > 1_000, "{linearizable} {violations}");
+    let (linearizable, violations) = compare_with(&KvEntry, ModelKind::Store, 20_000, |_| 0);
+    assert!(linearizable > 1_500 && violations > 1_000, "{linearizable} {violations}");
 }
 
 #[test]
 fn keys_are_checked_independently() {
     let mut generator = HistoryGenerator {
         rng: Rng::derive(3, 3),
-        object: ModelKind::Store,
-        values: 3,
+        model_kind: ModelKind::Store,
+        value_count: 3,
         corrupt_percent: 0,
         loss_percent: 5,
     };
     let mut history = generator.history(60, 4);
     let keys = ["p", "q", "r"].map(|key| history.symbols.intern(key));
     // Add a linearizable register history on a second key.
-    let only = HistoryGenerator { object: ModelKind::Register, ..generator }.history(9, 3);
-    let (before, clients) = (history.operations.len() as u32, history.clients.len() as u32);
-    for operation in &only.operations {
+    let register_history =
+        HistoryGenerator { model_kind: ModelKind::Register, ..generator }.history(9, 3);
+    let (first_key_op_count, clients) =
+        (history.operations.len() as u32, history.clients.len() as u32);
+    for operation in &register_history.operations {
         let symbol = |symbol: Symbol| if symbol == ABSENT { symbol } else { keys[0] };
         let input = match operation.input {
             Input::Put(_) => Input::Put(keys[0]),
@@ -346,25 +380,25 @@ fn keys_are_checked_independently() {
     let checker = run_checker(&history, ModelKind::Store);
     assert_eq!(checker.verdict(), Some(Verdict::Linearizable));
     assert_eq!(checker.partitions().len(), 2);
-    assert!(checker.partitions()[0].operations.iter().all(|at| *at >= before));
+    assert!(checker.partitions()[0].operations.iter().all(|index| *index >= first_key_op_count));
 }
 
 #[test]
 fn exhausted_budget_yields_unknown() {
     let mut generator = HistoryGenerator {
         rng: Rng::derive(9, 9),
-        object: ModelKind::CasRegister,
-        values: 3,
+        model_kind: ModelKind::CasRegister,
+        value_count: 3,
         corrupt_percent: 0,
         loss_percent: 30,
     };
     let history = Rc::new(generator.history(400, 6));
-    for (work, memory) in [(0, 1 << 20), (100, 1 << 20), (u64::MAX, 100)] {
-        let budget = Budget { work, memory };
+    for (work, max_memory_words) in [(0, 1 << 20), (100, 1 << 20), (u64::MAX, 100)] {
+        let budget = Budget { work, max_memory_words };
         let checker = LinearizabilityChecker::new(history.clone(), ModelKind::CasRegister, budget);
         let mut checker = checker.expect("model should support all operations");
         while !checker.advance(1_000) {}
-        assert_eq!(checker.verdict(), Some(Verdict::Unknown), "{work} {memory}");
+        assert_eq!(checker.verdict(), Some(Verdict::Unknown), "{work} {max_memory_words}");
     }
     assert_eq!(
         run_checker(&history, ModelKind::CasRegister).verdict(),
@@ -376,8 +410,8 @@ fn exhausted_budget_yields_unknown() {
 fn rejects_unsupported_operations() {
     let mut generator = HistoryGenerator {
         rng: Rng::derive(1, 1),
-        object: ModelKind::Store,
-        values: 3,
+        model_kind: ModelKind::Store,
+        value_count: 3,
         corrupt_percent: 0,
         loss_percent: 0,
     };

@@ -27,14 +27,14 @@ impl Zones {
     /// Creates a zone for each required state with exactly one producer.
     pub(super) fn new(key_history: &KeyHistory) -> Self {
         let states = key_history.producers.len();
-        let mut all = alloc::vec![(OPEN, 0); states];
+        let mut bounds = alloc::vec![(OPEN, 0); states];
         let mut include = |state: StateId, call_time: u32, return_time: u32| {
-            let (min_return, max_call) = &mut all[state as usize];
+            let (min_return, max_call) = &mut bounds[state as usize];
             (*min_return, *max_call) = ((*min_return).min(return_time), (*max_call).max(call_time));
         };
         for (row, effect) in key_history.effects.iter().enumerate() {
             let (call_time, return_time) =
-                (key_history.rows.calls[row], key_history.rows.returns[row]);
+                (key_history.rows.call_times[row], key_history.rows.return_times[row]);
             for state in key_history
                 .produces(key_history.rows.classes[row])
                 .iter()
@@ -46,7 +46,7 @@ impl Zones {
         }
         for group in &key_history.rows.groups {
             for state in key_history.produces(group.class) {
-                group.calls.iter().for_each(|call_time| include(*state, *call_time, OPEN));
+                group.call_times.iter().for_each(|call_time| include(*state, *call_time, OPEN));
             }
         }
         let has_zone = |state: &usize| {
@@ -55,16 +55,16 @@ impl Zones {
             key_history.producers_known
                 && required
                 && key_history.producers[*state] == 1
-                && *state != key_history.start as usize
+                && *state != key_history.initial_state as usize
         };
         let mut sorted: Vec<(u32, u32)> =
-            (0..states).filter(has_zone).map(|state| (all[state].0, state as u32)).collect();
+            (0..states).filter(has_zone).map(|state| (bounds[state].0, state as u32)).collect();
         sorted.sort();
         let mut zone_of = alloc::vec![NONE; states];
         for (index, (_, state)) in (0..).zip(&sorted) {
             zone_of[*state as usize] = index;
         }
-        let intervals: Vec<_> = sorted.iter().map(|(_, state)| all[*state as usize]).collect();
+        let intervals: Vec<_> = sorted.iter().map(|(_, state)| bounds[*state as usize]).collect();
         let mut pending = alloc::vec![u64::MAX; intervals.len().div_ceil(64)];
         if let Some(last) = pending.last_mut() {
             *last >>= (64 - intervals.len() % 64) % 64;
@@ -75,32 +75,32 @@ impl Zones {
     /// Whether two zones fit in neither order.
     pub(super) fn has_conflict(&self) -> bool {
         // The two latest calls, as (call time, zone index), in each prefix of `intervals`.
-        let (mut first, mut second) = ((0, NONE), (0, NONE));
-        let mut longest = Vec::with_capacity(self.intervals.len());
+        let (mut latest, mut second_latest) = ((0, NONE), (0, NONE));
+        let mut latest_calls = Vec::with_capacity(self.intervals.len());
         for (index, (_, max_call)) in (0..).zip(&self.intervals) {
-            if *max_call >= first.0 {
-                (first, second) = ((*max_call, index), first);
-            } else if *max_call >= second.0 {
-                second = (*max_call, index);
+            if *max_call >= latest.0 {
+                (latest, second_latest) = ((*max_call, index), latest);
+            } else if *max_call >= second_latest.0 {
+                second_latest = (*max_call, index);
             }
-            longest.push((first, second));
+            latest_calls.push((latest, second_latest));
         }
         (0..).zip(&self.intervals).any(|(index, (min_return, max_call))| {
-            let before = self.intervals.partition_point(|(other, _)| other < max_call);
-            before.checked_sub(1).is_some_and(|last| {
-                let (first, second) = longest[last];
-                let other = if first.1 == index { second } else { first };
+            let preceding_count = self.intervals.partition_point(|(other, _)| other < max_call);
+            preceding_count.checked_sub(1).is_some_and(|last| {
+                let (latest, second_latest) = latest_calls[last];
+                let other = if latest.1 == index { second_latest } else { latest };
                 other.1 != NONE && other.0 > *min_return
             })
         })
     }
 
     /// Records that the state's producer was linearized or, on backtracking, undone.
-    pub(super) fn begin(&mut self, state: StateId, placed: bool) {
+    pub(super) fn set_begun(&mut self, state: StateId, is_linearized: bool) {
         if let Some(index) = self.zone_of.get(state as usize).filter(|index| **index != NONE) {
             let bit = 1 << (index % 64);
             let word = &mut self.pending[*index as usize / 64];
-            *word = if placed { *word & !bit } else { *word | bit };
+            *word = if is_linearized { *word & !bit } else { *word | bit };
         }
     }
 
@@ -116,12 +116,12 @@ impl Zones {
 
     /// Pending zones, by earliest return.
     fn pending(&self) -> impl Iterator<Item = u32> {
-        (0..).zip(&self.pending).flat_map(|(at, word)| {
+        (0..).zip(&self.pending).flat_map(|(word_index, word)| {
             let mut rest = *word;
             core::iter::from_fn(move || {
                 let bit = (rest != 0).then(|| rest.trailing_zeros())?;
                 rest &= rest - 1;
-                Some(64 * at + bit)
+                Some(64 * word_index + bit)
             })
         })
     }
@@ -134,27 +134,27 @@ mod tests {
 
     /// Builds zones from `(verb, value)` puts (`p`) and gets (`g`).
     fn zones(ops: &[(char, &str)], concurrent: bool) -> Zones {
-        let mut record = HistoryRecorder::new(None);
+        let mut recorder = HistoryRecorder::new(None);
         let names = ["c0", "c1", "c2", "c3", "c4"];
-        let key = record.intern("x");
-        let returns = |record: &mut HistoryRecorder, name: &str, (verb, text): (char, &str)| {
-            let found = Output::Found(record.intern(text));
+        let key = recorder.intern("x");
+        let complete = |recorder: &mut HistoryRecorder, name: &str, (verb, text): (char, &str)| {
+            let found = Output::Found(recorder.intern(text));
             let output = if verb == 'g' { found } else { Output::Done };
-            record.complete(name, output, 0).expect("call should be pending");
+            recorder.complete(name, output, 0).expect("call should be pending");
         };
         for (name, (verb, text)) in names.iter().zip(ops) {
-            let word = record.intern(text);
-            let input = if *verb == 'g' { Input::Get } else { Input::Put(word) };
-            record.call(name, key, input, 0).expect("client should be idle");
+            let value = recorder.intern(text);
+            let input = if *verb == 'g' { Input::Get } else { Input::Put(value) };
+            recorder.call(name, key, input, 0).expect("client should be idle");
             if !concurrent {
-                returns(&mut record, name, (*verb, text));
+                complete(&mut recorder, name, (*verb, text));
             }
         }
         if concurrent {
-            names.iter().zip(ops).for_each(|(name, it)| returns(&mut record, name, *it));
+            names.iter().zip(ops).for_each(|(name, it)| complete(&mut recorder, name, *it));
         }
         let operations: Vec<u32> = (0..ops.len() as u32).collect();
-        Zones::new(&KeyHistory::new(&record.into_history(), key, &operations, OPEN))
+        Zones::new(&KeyHistory::new(&recorder.into_history(), key, &operations, OPEN))
     }
 
     #[test]
@@ -163,19 +163,20 @@ mod tests {
         assert!(zones(&ops, false).has_conflict());
         assert!(!zones(&ops, true).has_conflict());
         assert!(!zones(&ops[..3], false).has_conflict());
-        let twice = [('p', "1"), ('p', "2"), ('g', "2"), ('p', "1"), ('g', "1")];
-        assert!(!zones(&twice, false).has_conflict(), "a value with two producers may recur");
+        let rewritten = [('p', "1"), ('p', "2"), ('g', "2"), ('p', "1"), ('g', "1")];
+        assert!(!zones(&rewritten, false).has_conflict(), "a value with two producers may recur");
     }
 
     #[test]
     fn zone_waits_for_earlier_zones() {
         let mut zones = zones(&[('p', "1"), ('g', "1"), ('p', "2"), ('g', "2")], false);
-        let state = |index: u32| zones.zone_of.iter().position(|at| *at == index);
-        let [one, two] = [0, 1].map(|index| state(index).expect("zone should have a state") as StateId);
-        assert!(zones.may_begin(one) && !zones.may_begin(two));
-        zones.begin(one, true);
-        assert!(zones.may_begin(two));
-        zones.begin(one, false);
-        assert!(!zones.may_begin(two));
+        let state = |index: u32| zones.zone_of.iter().position(|zone| *zone == index);
+        let [first_state, second_state] =
+            [0, 1].map(|index| state(index).expect("zone should have a state") as StateId);
+        assert!(zones.may_begin(first_state) && !zones.may_begin(second_state));
+        zones.set_begun(first_state, true);
+        assert!(zones.may_begin(second_state));
+        zones.set_begun(first_state, false);
+        assert!(!zones.may_begin(second_state));
     }
 }

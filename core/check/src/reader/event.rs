@@ -17,7 +17,7 @@ pub(super) struct JepsenEvent<'f> {
     pub(super) key: Option<&'f Form<'f>>,
     pub(super) value: &'f Form<'f>,
     /// Whether the event has a non-nil `error` field.
-    pub(super) error: bool,
+    pub(super) has_error: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,22 +40,24 @@ pub(super) enum Function {
 }
 
 impl EventType {
-    pub(super) fn parse(word: &str) -> Result<Self, String> {
-        Ok(match word {
+    pub(super) fn parse(name: &str) -> Result<Self, String> {
+        Ok(match name {
             "invoke" => Self::Invoke,
             "ok" => Self::Ok,
             "fail" => Self::Fail,
             "info" => Self::Info,
             other => {
-                return Err(format!("expected one of `invoke`, `ok`, `fail`, `info`, found `{other}`"));
+                return Err(format!(
+                    "expected one of `invoke`, `ok`, `fail`, `info`, found `{other}`"
+                ));
             }
         })
     }
 }
 
 impl Function {
-    pub(super) fn parse(word: &str) -> Result<Self, String> {
-        Ok(match word {
+    pub(super) fn parse(name: &str) -> Result<Self, String> {
+        Ok(match name {
             "read" | "get" | "r" => Self::Get,
             "write" | "put" | "w" => Self::Put,
             "append" => Self::Append,
@@ -63,8 +65,12 @@ impl Function {
             "cas" => Self::Cas,
             "txn" => Self::Transaction,
             "batch" => Self::Batch,
-            other => return Err(format!("unknown operation `{other}`; expected one of: read, \
-             write, append, delete, cas, txn, batch")),
+            other => {
+                return Err(format!(
+                    "unknown operation `{other}`; expected one of: read, \
+             write, append, delete, cas, txn, batch"
+                ));
+            }
         })
     }
 }
@@ -91,8 +97,8 @@ impl<'f> JepsenEvent<'f> {
             Format::Elle => Function::Transaction,
             _ => Function::parse(field("f")?)?,
         };
-        let keyed = function != Function::Batch;
-        if matches!(format, Format::PorcupineKv) && keyed && form.get("key").is_none() {
+        let needs_key = function != Function::Batch;
+        if matches!(format, Format::PorcupineKv) && needs_key && form.get("key").is_none() {
             return Err("missing event field `key`".to_string());
         }
         Ok(Some(Self {
@@ -101,13 +107,13 @@ impl<'f> JepsenEvent<'f> {
             function,
             key: form.get("key"),
             value: form.get("value").unwrap_or(NIL),
-            error: form.get("error").is_some_and(|error| *error != Form::Nil),
+            has_error: form.get("error").is_some_and(|error| *error != Form::Nil),
         }))
     }
 
-    pub(super) fn write(&self, recorder: &mut HistoryRecorder, line: u32) -> Result<(), String> {
+    pub(super) fn record(&self, recorder: &mut HistoryRecorder, line: u32) -> Result<(), String> {
         if self.function == Function::Batch {
-            return self.write_batch(recorder, line);
+            return self.record_batch(recorder, line);
         }
         if self.kind == EventType::Invoke {
             let (key, value) = self.key_and_value(recorder);
@@ -122,10 +128,14 @@ impl<'f> JepsenEvent<'f> {
             | (Input::Put(_), Function::Put)
             | (Input::Append(_), Function::Append)
             | (Input::Delete, Function::Delete)
-            | (Input::Cas(..), Function::Cas)
+            | (Input::Cas { .. }, Function::Cas)
             | (Input::Transaction(_), Function::Transaction) => {}
             (invoked, _) => {
-                return Err(format!("completion by process {} does not match its pending `{}`", self.process, invoked.name()));
+                return Err(format!(
+                    "completion by process {} does not match its pending `{}`",
+                    self.process,
+                    invoked.name()
+                ));
             }
         };
         let (_, value) = self.key_and_value(recorder);
@@ -135,14 +145,18 @@ impl<'f> JepsenEvent<'f> {
     }
 
     /// Records a batch, whose value is a list of `[function key value]`.
-    fn write_batch(&self, recorder: &mut HistoryRecorder, line: u32) -> Result<(), String> {
+    fn record_batch(&self, recorder: &mut HistoryRecorder, line: u32) -> Result<(), String> {
         let to_message = |error: HistoryError| error.to_string();
         let accesses = match self.value {
             Form::List(accesses) if !accesses.is_empty() => accesses.as_slice(),
             _ if self.kind != EventType::Invoke && self.kind != EventType::Ok => &[],
-            _ => return Err("expected a list of operations, such as `[[put x 1] [get y nil]]`".to_string()),
+            _ => {
+                return Err(
+                    "expected a list of operations, such as `[[put x 1] [get y nil]]`".to_string()
+                );
+            }
         };
-        let mut all = Vec::new();
+        let mut events = Vec::new();
         for access in accesses {
             let parts = match access {
                 Form::List(parts) => parts.as_slice(),
@@ -155,7 +169,7 @@ impl<'f> JepsenEvent<'f> {
             if matches!(function, Function::Batch | Function::Transaction) {
                 return Err("a batch cannot contain a batch or transaction".to_string());
             }
-            all.push(Self {
+            events.push(Self {
                 function,
                 key: Some(key),
                 value: rest.first().unwrap_or(NIL),
@@ -164,7 +178,7 @@ impl<'f> JepsenEvent<'f> {
         }
         if self.kind == EventType::Invoke {
             let mut invoked = Vec::new();
-            for access in &all {
+            for access in &events {
                 let (key, value) = access.key_and_value(recorder);
                 invoked.push((key, access.input(value, recorder)?));
             }
@@ -180,10 +194,13 @@ impl<'f> JepsenEvent<'f> {
             return Ok(());
         }
         let mut outputs = Vec::new();
-        for (index, access) in all.iter().enumerate() {
+        for (index, access) in events.iter().enumerate() {
             let (key, value) = access.key_and_value(recorder);
             if invoked.get(index).is_none_or(|invoked| invoked.key != key) {
-                return Err(format!("completion by process {} does not match its pending batch", self.process));
+                return Err(format!(
+                    "completion by process {} does not match its pending batch",
+                    self.process
+                ));
             }
             outputs.push(access.output(value, recorder));
         }
@@ -221,7 +238,7 @@ impl<'f> JepsenEvent<'f> {
                 let [from, to] = pair else {
                     return Err("expected `[from to]` as the value of `cas`".to_string());
                 };
-                Input::Cas(intern(from, recorder), intern(to, recorder))
+                Input::Cas { expected: intern(from, recorder), new: intern(to, recorder) }
             }
             Function::Transaction | Function::Batch => Input::Transaction(intern(value, recorder)),
         })
@@ -230,18 +247,18 @@ impl<'f> JepsenEvent<'f> {
     fn output(&self, value: &Form<'_>, recorder: &mut HistoryRecorder) -> Output {
         // A keyword such as `:timed-out` in place of the value marks an unknown outcome.
         let is_error_keyword =
-            matches!(value, Form::Atom(word) if word.starts_with(|c: char| c.is_alphabetic()));
+            matches!(value, Form::Atom(name) if name.starts_with(|c: char| c.is_alphabetic()));
         match (self.kind, self.function) {
             (EventType::Info | EventType::Invoke, _) => Output::Unknown,
             (EventType::Ok, Function::Get | Function::Transaction | Function::Batch) => {
                 Output::Found(intern(value, recorder))
             }
             (EventType::Ok, _) => Output::Done,
-            (EventType::Fail, Function::Cas) if !self.error && !is_error_keyword => {
+            (EventType::Fail, Function::Cas) if !self.has_error && !is_error_keyword => {
                 Output::Mismatch
             }
             (EventType::Fail, Function::Get) => Output::Failed,
-            (EventType::Fail, _) if is_error_keyword && !self.error => Output::Unknown,
+            (EventType::Fail, _) if is_error_keyword && !self.has_error => Output::Unknown,
             (EventType::Fail, _) => Output::Failed,
         }
     }

@@ -49,9 +49,9 @@ impl Form<'_> {
 
     /// Prints the form on one line.
     pub(super) fn print(&self, out: &mut String) {
-        let list = |out: &mut String, forms: &[Self]| {
-            for (at, form) in forms.iter().enumerate() {
-                if at > 0 {
+        let print_list = |out: &mut String, forms: &[Self]| {
+            for (index, form) in forms.iter().enumerate() {
+                if index > 0 {
                     out.push(' ');
                 }
                 form.print(out);
@@ -62,7 +62,7 @@ impl Form<'_> {
             Self::Atom(text) | Self::Text(text) => out.push_str(text),
             Self::List(forms) => {
                 out.push('[');
-                list(out, forms);
+                print_list(out, forms);
                 out.push(']');
             }
             Self::Map(pairs) => {
@@ -84,7 +84,7 @@ pub(super) struct FormParser<'t> {
     text: &'t str,
     offset: usize,
     line: u32,
-    json: bool,
+    is_json: bool,
     /// The open bracket of an enclosing top-level list, with its line.
     outer_brackets: Vec<(char, u32)>,
 }
@@ -92,8 +92,8 @@ pub(super) struct FormParser<'t> {
 const MAX_DEPTH: usize = 32;
 
 impl<'t> FormParser<'t> {
-    pub(super) fn new(text: &'t str, json: bool) -> Self {
-        Self { text, offset: 0, line: 1, json, outer_brackets: Vec::new() }
+    pub(super) fn new(text: &'t str, is_json: bool) -> Self {
+        Self { text, offset: 0, line: 1, is_json, outer_brackets: Vec::new() }
     }
 
     /// The current line, 1-based.
@@ -108,9 +108,9 @@ impl<'t> FormParser<'t> {
             let line = self.line;
             let Some(first) = self.peek() else {
                 return match self.outer_brackets.last() {
-                    Some((open, opened)) => Err(self.error(format!(
-                        "unclosed `{open}` opened on line {opened}"
-                    ))),
+                    Some((open, open_line)) => {
+                        Err(self.error(format!("unclosed `{open}` opened on line {open_line}")))
+                    }
                     None => Ok(None),
                 };
             };
@@ -184,9 +184,7 @@ impl<'t> FormParser<'t> {
             self.skip_trivia();
             match self.peek() {
                 None => {
-                    return Err(self.error(format!(
-                        "unclosed `{open}` opened on line {line}"
-                    )));
+                    return Err(self.error(format!("unclosed `{open}` opened on line {line}")));
                 }
                 Some(found) if found == closing_bracket(open) => {
                     self.offset += 1;
@@ -237,7 +235,9 @@ impl<'t> FormParser<'t> {
             'u' => {
                 let digits = self.text.get(self.offset..self.offset + 4).unwrap_or_default();
                 let Ok(code) = u32::from_str_radix(digits, 16) else {
-                    return Err(self.error(String::from("expected four hexadecimal digits after `\\u`")));
+                    return Err(
+                        self.error(String::from("expected four hexadecimal digits after `\\u`"))
+                    );
                 };
                 self.offset += 4;
                 // Surrogates become U+FFFD.
@@ -250,40 +250,40 @@ impl<'t> FormParser<'t> {
 
     fn parse_atom(&mut self) -> Form<'t> {
         let rest = &self.text[self.offset..];
-        let from = self.offset;
-        while let Some(found) = self.peek() {
-            let ends = match found {
+        let start = self.offset;
+        while let Some(ch) = self.peek() {
+            let is_delimiter = match ch {
                 '0'..='9' | 'a'..='z' => false,
                 ',' | '[' | ']' | '(' | ')' | '{' | '}' | '"' | ';' => true,
-                ':' => self.json,
+                ':' => self.is_json,
                 other => other.is_whitespace(),
             };
-            if ends && self.offset > from {
+            if is_delimiter && self.offset > start {
                 break;
             }
-            self.offset += found.len_utf8();
+            self.offset += ch.len_utf8();
         }
-        let first = usize::from(rest.as_bytes().first() == Some(&b':'));
-        match &rest[first..self.offset - from] {
+        let colon_len = usize::from(rest.as_bytes().first() == Some(&b':'));
+        match &rest[colon_len..self.offset - start] {
             "nil" | "null" => Form::Nil,
-            word => Form::Atom(word.into()),
+            atom => Form::Atom(atom.into()),
         }
     }
 
     /// Skips whitespace, commas, comments, EDN tags and JSON colons.
     fn skip_trivia(&mut self) {
-        while let Some(found) = self.peek() {
-            match found {
+        while let Some(ch) = self.peek() {
+            match ch {
                 '0'..='9' | '"' | '[' | ']' => return,
                 '\n' => self.line += 1,
                 ',' => {}
-                ':' if self.json => {}
-                ';' if !self.json => {
+                ':' if self.is_json => {}
+                ';' if !self.is_json => {
                     let rest = &self.text[self.offset..];
                     self.offset += rest.find('\n').unwrap_or(rest.len());
                     continue;
                 }
-                '#' if !self.json => {
+                '#' if !self.is_json => {
                     let rest = &self.text[self.offset..];
                     let stop = rest.find(|c: char| c.is_whitespace() || "{[(\"".contains(c));
                     self.offset += stop.unwrap_or(rest.len());
@@ -292,7 +292,7 @@ impl<'t> FormParser<'t> {
                 other if other.is_whitespace() => {}
                 _ => return,
             }
-            self.offset += found.len_utf8();
+            self.offset += ch.len_utf8();
         }
     }
 
@@ -322,27 +322,27 @@ fn closing_bracket(open: char) -> char {
 mod tests {
     use super::*;
 
-    fn all(text: &str, json: bool) -> Result<Vec<String>, HistoryParseError> {
-        let mut forms = FormParser::new(text, json);
-        let mut found = Vec::new();
+    fn parse_all(text: &str, is_json: bool) -> Result<Vec<String>, HistoryParseError> {
+        let mut forms = FormParser::new(text, is_json);
+        let mut printed = Vec::new();
         while let Some((line, form)) = forms.next()? {
             let mut out = format!("{line} ");
             form.print(&mut out);
-            found.push(out);
+            printed.push(out);
         }
-        Ok(found)
+        Ok(printed)
     }
 
     #[test]
     fn parses_edn_and_json() {
         let edn = "({:a 1, :b nil} ; comment\n #tag{:c [1 \"x \\\"y\"]}\n)";
         assert_eq!(
-            all(edn, false),
+            parse_all(edn, false),
             Ok(["1 {a 1 b null }", "2 {c [1 x \"y] }"].map(String::from).to_vec())
         );
         let json = "[{\"a\":1,\"b\":null},\n{\"c\":[true,\"\\u0041\"]}]";
         assert_eq!(
-            all(json, true),
+            parse_all(json, true),
             Ok(["1 {a 1 b null }", "2 {c [true A] }"].map(String::from).to_vec())
         );
     }
@@ -357,9 +357,9 @@ mod tests {
             ("{:a \"unterminated\n\n", 1),
             ("[(]", 1),
         ] {
-            assert_eq!(all(text, false).map_err(|error| error.line), Err(line), "{text}");
+            assert_eq!(parse_all(text, false).map_err(|error| error.line), Err(line), "{text}");
         }
         let deep = "[".repeat(100_000);
-        assert!(all(&deep, true).is_err());
+        assert!(parse_all(&deep, true).is_err());
     }
 }

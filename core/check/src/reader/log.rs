@@ -9,21 +9,22 @@ use alloc::string::{String, ToString};
 
 /// Returns the number of the last line.
 pub(super) fn read(text: &str, recorder: &mut HistoryRecorder) -> Result<u32, HistoryParseError> {
-    let mut last = 1;
-    for (number, line) in (1..).zip(text.lines()) {
-        last = number;
+    let mut last_line = 1;
+    for (line_number, line) in (1..).zip(text.lines()) {
+        last_line = line_number;
         if !line.trim().is_empty() {
-            parse_line(line, recorder, number)
-                .map_err(|message| HistoryParseError { line: number, message })?;
+            parse_line(line, recorder, line_number)
+                .map_err(|message| HistoryParseError { line: line_number, message })?;
         }
     }
-    Ok(last)
+    Ok(last_line)
 }
 
-fn parse_line(line: &str, recorder: &mut HistoryRecorder, number: u32) -> Result<(), String> {
+fn parse_line(line: &str, recorder: &mut HistoryRecorder, line_number: u32) -> Result<(), String> {
     let Some((logger, message)) = line.split_once(" - ").filter(|(it, _)| it.contains("jepsen."))
     else {
-        return Err("expected a Jepsen log line, such as `INFO jepsen.util - 0 :invoke :read nil`".to_string());
+        return Err("expected a Jepsen log line, such as `INFO jepsen.util - 0 :invoke :read nil`"
+            .to_string());
     };
     if !logger.trim_end().ends_with("jepsen.util") {
         return Ok(());
@@ -37,17 +38,18 @@ fn parse_line(line: &str, recorder: &mut HistoryRecorder, number: u32) -> Result
         return Err(format!("expected a process number, found `{process}`"));
     }
     let mut forms = FormParser::new(fields.next().unwrap_or_default(), false);
-    let mut next = |what: &str| {
+    let mut next_field = |expected: &str| {
         forms
             .next_value()
             .map_err(|error| error.message)?
-            .ok_or_else(|| format!("expected {what}, found end of line"))
+            .ok_or_else(|| format!("expected {expected}, found end of line"))
     };
-    let (kind, function, value) = (next("an event type")?, next("an operation")?, next("a value")?);
+    let (kind, function, value) =
+        (next_field("an event type")?, next_field("an operation")?, next_field("a value")?);
     let kind = EventType::parse(kind.text().unwrap_or_default())?;
     let function = Function::parse(function.text().unwrap_or_default())?;
     let key = Form::Atom(super::DEFAULT_KEY.into());
     let event =
-        JepsenEvent { process, kind, function, key: Some(&key), value: &value, error: false };
-    event.write(recorder, number)
+        JepsenEvent { process, kind, function, key: Some(&key), value: &value, has_error: false };
+    event.record(recorder, line_number)
 }

@@ -87,7 +87,7 @@ impl Format {
     #[must_use]
     pub fn detect(text: &str) -> Option<Self> {
         let head = text.get(..text.len().min(4_000)).unwrap_or_else(|| {
-            let end = (0..=4_000).rev().find(|at| text.is_char_boundary(*at));
+            let end = (0..=4_000).rev().find(|offset| text.is_char_boundary(*offset));
             &text[..end.unwrap_or(0)]
         });
         let has = |part: &str| head.contains(part);
@@ -110,21 +110,18 @@ impl Format {
         let text = core::str::from_utf8(bytes).map_err(|error| {
             let before = &bytes[..error.valid_up_to()];
             let line = before.iter().filter(|byte| **byte == b'\n').count() as u32 + 1;
-            HistoryParseError {
-                line,
-                message: String::from("input is not valid UTF-8"),
-            }
+            HistoryParseError { line, message: String::from("input is not valid UTF-8") }
         })?;
         let text = text.strip_prefix('\u{feff}').unwrap_or(text);
         let mut recorder = HistoryRecorder::new((self == Self::PorcupineKv).then_some(""));
-        let last = match self {
+        let last_line = match self {
             Self::Etcd => log::read(text, &mut recorder)?,
             _ => self.read_forms(text, &mut recorder)?,
         };
         let history = recorder.into_history();
         if history.operations.is_empty() {
             let message = format!("no operations found in `{}` format", self.name());
-            return Err(HistoryParseError { line: last, message });
+            return Err(HistoryParseError { line: last_line, message });
         }
         Ok(history)
     }
@@ -140,7 +137,7 @@ impl Format {
                 .map_err(|message| HistoryParseError { line, message })?;
             if let Some(event) = event {
                 event
-                    .write(recorder, line)
+                    .record(recorder, line)
                     .map_err(|message| HistoryParseError { line, message })?;
             }
         }

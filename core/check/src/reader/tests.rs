@@ -23,7 +23,7 @@ fn parses_jepsen_log() {
     let outputs: Vec<(Output, u32, u32, u32)> = history
         .operations
         .iter()
-        .map(|o| (o.output, o.return_time, o.call_ref, o.return_ref))
+        .map(|op| (op.output, op.return_time, op.call_ref, op.return_ref))
         .collect();
     let two = history.symbols.clone().intern("2");
     assert_eq!(
@@ -38,17 +38,16 @@ fn parses_jepsen_log() {
     assert_eq!(Format::detect(LOG), Some(Format::Etcd));
 }
 
-
 #[test]
 fn edn_and_json_are_equivalent() {
     let edn = "[{:process 7, :type :invoke, :f :cas, :value [nil 1]}
  {:process 7, :type :ok, :f :cas, :value [nil 1]}]";
     let json = r#"{"process": 7, "type": "invoke", "f": "cas", "value": [null, 1]}
 {"process": 7, "type": "ok", "f": "cas", "value": [null, 1], "index": 3}"#;
-    let one = Format::KnossosCas.read(edn.as_bytes()).expect("EDN should parse");
-    let two = Format::Jepsen.read(json.as_bytes()).expect("JSON should parse");
-    assert_eq!(one.operations, two.operations);
-    assert!(matches!(one.operations[0].input, Input::Cas(ABSENT, _)));
+    let from_edn = Format::KnossosCas.read(edn.as_bytes()).expect("EDN should parse");
+    let from_json = Format::Jepsen.read(json.as_bytes()).expect("JSON should parse");
+    assert_eq!(from_edn.operations, from_json.operations);
+    assert!(matches!(from_edn.operations[0].input, Input::Cas { expected: ABSENT, .. }));
     assert_eq!(
         (Format::detect(edn), Format::detect(json)),
         (Some(Format::KnossosCas), Some(Format::Jepsen))
@@ -57,10 +56,10 @@ fn edn_and_json_are_equivalent() {
 
 #[test]
 fn key_comes_from_field_or_pair() {
-    let separate = r#"{"process": 7, "type": "invoke", "f": "put", "key": "k", "value": 1}"#;
+    let key_field = r#"{"process": 7, "type": "invoke", "f": "put", "key": "k", "value": 1}"#;
     let pair = r#"{"process": 7, "type": "invoke", "f": "put", "value": ["k", 1]}"#;
     let cas = r#"{"process": 7, "type": "invoke", "f": "cas", "value": ["k", [1, 2]]}"#;
-    for text in [separate, pair, cas] {
+    for text in [key_field, pair, cas] {
         let history = Format::Jepsen.read(text.as_bytes()).expect("JSON should parse");
         assert_eq!(history.symbols.text(history.operations[0].key), "k", "{text}");
     }
@@ -96,11 +95,11 @@ fn a_batch_is_one_operation_of_several_accesses() {
     assert_eq!(history.format_operation(0), "put x 1 and cas y 2 to 3 and get x = 1");
     assert_eq!(history.format_return(0), "done and done and found 1");
     assert_eq!(history.format_operation(1), "delete x failed");
-    let (call, other) = text.split_once('\n').expect("input should have several lines");
-    let other = other.replacen("\"y\"", "\"z\"", 1);
+    let (call, rest) = text.split_once('\n').expect("input should have several lines");
+    let mismatched_return = rest.replacen("\"y\"", "\"z\"", 1);
     for (text, line) in [
-        ([call, "\n", &other].concat(), 2),
-        ([call, "\n", &other.replacen("[\"get\", \"x\", 1]", "", 1)].concat(), 2),
+        ([call, "\n", &mismatched_return].concat(), 2),
+        ([call, "\n", &mismatched_return.replacen("[\"get\", \"x\", 1]", "", 1)].concat(), 2),
         (call.replacen("put", "batch", 1), 1),
         (call.replacen("[\"put\", \"x\", 1]", "[\"put\"]", 1), 1),
         (String::from(r#"{"process": 0, "type": "invoke", "f": "batch", "value": []}"#), 1),
@@ -114,18 +113,18 @@ fn a_batch_is_one_operation_of_several_accesses() {
 fn malformed_history_reports_line() {
     let call = "{:process 0, :type :invoke, :f :read, :value nil}\n";
     let response = "{:process 0, :type :ok, :f :read, :value 1}\n";
-    let twice = [call, response, response].concat();
-    let busy = [call, call].concat();
+    let duplicate_return = [call, response, response].concat();
+    let overlapping_calls = [call, call].concat();
     let truncated = [call, "{:process 0, :type :ok, :f :re"].concat();
-    let other = [call, "{:process 0, :type :ok, :f :write, :value 1}"].concat();
+    let mismatched_return = [call, "{:process 0, :type :ok, :f :write, :value 1}"].concat();
     for (text, line) in [
         ("", 1),
         ("\n\n", 3),
         (response, 1),
-        (&twice, 3),
-        (&busy, 2),
+        (&duplicate_return, 3),
+        (&overlapping_calls, 2),
         (&truncated, 2),
-        (&other, 2),
+        (&mismatched_return, 2),
         ("{:process 0, :type :maybe, :f :read}", 1),
         ("{:process 0, :type :invoke, :f :increment}", 1),
         ("{:type :invoke, :f :read}", 1),

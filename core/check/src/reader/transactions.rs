@@ -14,14 +14,14 @@ use alloc::vec::Vec;
 /// Parses JSON or EDN events such as
 /// `{"process": 0, "type": "ok", "value": [["append", 1, 2], ["r", 2, [1]]]}`.
 /// Keys hold lists if `is_list_append`, and registers otherwise.
-pub fn transactions(bytes: &[u8], list: bool) -> Result<TxnHistory, HistoryParseError> {
+pub fn transactions(bytes: &[u8], is_list_append: bool) -> Result<TxnHistory, HistoryParseError> {
     let error = |line: u32, message: String| HistoryParseError { line, message };
     let text = core::str::from_utf8(bytes)
         .map_err(|_| error(1, String::from("input is not valid UTF-8")))?;
     let text = text.strip_prefix('\u{feff}').unwrap_or(text);
     let mut forms = FormParser::new(text, text.contains("\"type\""));
     let mut history = TxnHistory::default();
-    let mut open: BTreeMap<String, usize> = BTreeMap::new();
+    let mut pending: BTreeMap<String, usize> = BTreeMap::new();
     let mut time = 0;
     while let Some((line, form)) = forms.next()? {
         let text = |name: &str| form.get(name).and_then(Form::text);
@@ -31,17 +31,20 @@ pub fn transactions(bytes: &[u8], list: bool) -> Result<TxnHistory, HistoryParse
         if process == "nemesis" {
             continue;
         }
-        let kind =
-            EventType::parse(text("type").unwrap_or_default()).map_err(|it| error(line, it))?;
+        let kind = EventType::parse(text("type").unwrap_or_default())
+            .map_err(|message| error(line, message))?;
         let ops = form.get("value").unwrap_or(&Form::Nil);
         let accesses = |symbols: &mut SymbolTable| {
-            parse_micro_ops(ops, list, symbols).map_err(|it| error(line, it))
+            parse_micro_ops(ops, is_list_append, symbols).map_err(|message| error(line, message))
         };
         time += 1;
         if kind == EventType::Invoke {
             let index = history.transactions.len();
-            if open.insert(process.to_string(), index).is_some() {
-                return Err(error(line, format!("process {process} already has a pending transaction")));
+            if pending.insert(process.to_string(), index).is_some() {
+                return Err(error(
+                    line,
+                    format!("process {process} already has a pending transaction"),
+                ));
             }
             let accesses = accesses(&mut history.symbols)?;
             let client = history.symbols.intern(process);
@@ -57,26 +60,36 @@ pub fn transactions(bytes: &[u8], list: bool) -> Result<TxnHistory, HistoryParse
             });
             continue;
         }
-        let Some(at) = open.remove(process) else {
-            return Err(error(line, format!("process {process} has no pending transaction to complete")));
+        let Some(index) = pending.remove(process) else {
+            return Err(error(
+                line,
+                format!("process {process} has no pending transaction to complete"),
+            ));
         };
-        let done = if kind == EventType::Ok { Some(accesses(&mut history.symbols)?) } else { None };
-        let transaction = &mut history.transactions[at];
-        match (kind, done) {
+        let completed_ops =
+            if kind == EventType::Ok { Some(accesses(&mut history.symbols)?) } else { None };
+        let transaction = &mut history.transactions[index];
+        match (kind, completed_ops) {
             (EventType::Fail, _) => {
                 (transaction.outcome, transaction.return_time) = (TxnOutcome::Aborted, time);
             }
-            (_, Some(done)) => {
-                let same = |(one, other): (&MicroOp, &MicroOp)| {
-                    one.key() == other.key() && one.written() == other.written()
+            (_, Some(completed_ops)) => {
+                let is_same_op = |(completed, invoked): (&MicroOp, &MicroOp)| {
+                    completed.key() == invoked.key()
+                        && completed.written_value() == invoked.written_value()
                 };
-                let matches_call = done.len() == transaction.accesses.len()
-                    && done.iter().zip(&transaction.accesses).all(same);
+                let matches_call = completed_ops.len() == transaction.accesses.len()
+                    && completed_ops.iter().zip(&transaction.accesses).all(is_same_op);
                 if !matches_call {
-                    return Err(error(line, format!("completion by process {process} does not match its pending transaction")));
+                    return Err(error(
+                        line,
+                        format!(
+                            "completion by process {process} does not match its pending transaction"
+                        ),
+                    ));
                 }
                 (transaction.outcome, transaction.return_time) = (TxnOutcome::Committed, time);
-                transaction.accesses = done;
+                transaction.accesses = completed_ops;
             }
             // `info`: the outcome stays unknown.
             (_, None) => {}
@@ -90,33 +103,48 @@ pub fn transactions(bytes: &[u8], list: bool) -> Result<TxnHistory, HistoryParse
 
 fn parse_micro_ops(
     ops: &Form<'_>,
-    list: bool,
+    is_list_append: bool,
     symbols: &mut SymbolTable,
 ) -> Result<Vec<MicroOp>, String> {
-    let Form::List(all) = ops else {
-        return Err(String::from("expected a list of operations, such as `[[append 1 2] [r 2 null]]`"));
+    let Form::List(op_forms) = ops else {
+        return Err(String::from(
+            "expected a list of operations, such as `[[append 1 2] [r 2 null]]`",
+        ));
     };
     let mut accesses = Vec::new();
-    for one in all {
-        let Form::List(parts) = one else {
+    for op_form in op_forms {
+        let Form::List(parts) = op_form else {
             return Err(String::from("expected an operation, such as `[r 1 null]`"));
         };
         let [function, key, rest @ ..] = parts.as_slice() else {
-            return Err(String::from("expected an operation with a function and a key, such as `[r 1 null]`"));
+            return Err(String::from(
+                "expected an operation with a function and a key, such as `[r 1 null]`",
+            ));
         };
         let key = intern(key, symbols);
         let value = rest.first().unwrap_or(&Form::Nil);
         accesses.push(match (function.text().unwrap_or_default(), value) {
-            ("append", value) if list => MicroOp::Append(key, intern(value, symbols)),
-            ("w", value) if !list => MicroOp::Write(key, intern(value, symbols)),
-            ("r", Form::List(values)) if list => {
-                MicroOp::ReadList(key, values.iter().map(|value| intern(value, symbols)).collect())
+            ("append", value) if is_list_append => {
+                MicroOp::Append { key, value: intern(value, symbols) }
             }
-            ("r", Form::Nil) if list => MicroOp::ReadList(key, Vec::new()),
-            ("r", value) if !list => MicroOp::ReadRegister(key, intern(value, symbols)),
+            ("w", value) if !is_list_append => {
+                MicroOp::Write { key, value: intern(value, symbols) }
+            }
+            ("r", Form::List(values)) if is_list_append => MicroOp::ReadList {
+                key,
+                values: values.iter().map(|value| intern(value, symbols)).collect(),
+            },
+            ("r", Form::Nil) if is_list_append => MicroOp::ReadList { key, values: Vec::new() },
+            ("r", value) if !is_list_append => {
+                MicroOp::ReadRegister { key, value: intern(value, symbols) }
+            }
             (other, _) => {
-                let known = if list { "`append`, or `r` with a list value" } else { "`r` or `w`" };
-                return Err(format!("expected {known}, found `{other}`"));
+                let expected = if is_list_append {
+                    "`append`, or `r` with a list value"
+                } else {
+                    "`r` or `w`"
+                };
+                return Err(format!("expected {expected}, found `{other}`"));
             }
         });
     }

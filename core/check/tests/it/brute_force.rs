@@ -25,21 +25,31 @@ fn step(
 ) -> Option<KeyStates> {
     let mut next = state.clone();
     for access in history.accesses_of(operation).filter(|access| keys.contains(&access.key)) {
-        let at = |state: &KeyStates| state.get(&access.key).cloned().flatten();
-        let (before, now) = (at(state), at(&next));
-        let is = |symbol: Symbol| text(history, symbol);
+        let value_in = |state: &KeyStates| state.get(&access.key).cloned().flatten();
+        let (before, current) = (value_in(state), value_in(&next));
+        let resolve = |symbol: Symbol| text(history, symbol);
         let written = match (access.input, access.output) {
             (_, Output::Failed) => return None,
-            (Input::Get, Output::Found(found)) if now == is(found) => continue,
+            (Input::Get, Output::Found(found)) if current == resolve(found) => continue,
             (Input::Get, Output::Unknown) => continue,
-            (Input::Put(value), _) => is(value),
+            (Input::Put(value), _) => resolve(value),
             (Input::Delete, _) => None,
-            (Input::Append(more), _) => Some(now.unwrap_or_default() + history.symbols.text(more)),
-            (Input::Cas(from, _), Output::Mismatch) if before != is(from) => continue,
-            (Input::Cas(from, _), Output::Found(found)) if before == is(found) && found != from => {
+            (Input::Append(suffix), _) => {
+                Some(current.unwrap_or_default() + history.symbols.text(suffix))
+            }
+            (Input::Cas { expected: from, .. }, Output::Mismatch) if before != resolve(from) => {
                 continue;
             }
-            (Input::Cas(from, to), Output::Done | Output::Unknown) if before == is(from) => is(to),
+            (Input::Cas { expected: from, .. }, Output::Found(found))
+                if before == resolve(found) && found != from =>
+            {
+                continue;
+            }
+            (Input::Cas { expected: from, new: to }, Output::Done | Output::Unknown)
+                if before == resolve(from) =>
+            {
+                resolve(to)
+            }
             _ => return None,
         };
         next.insert(access.key, written);
@@ -47,41 +57,45 @@ fn step(
     Some(next)
 }
 
-/// Treats an operation that returns after `until` as open, unless it failed.
-fn truncate(mut operation: Operation, until: u32) -> Operation {
-    if operation.return_time > until && operation.output != Output::Failed {
+/// Treats an operation that returns after `cutoff_time` as open, unless it failed.
+fn truncate(mut operation: Operation, cutoff_time: u32) -> Operation {
+    if operation.return_time > cutoff_time && operation.output != Output::Failed {
         (operation.return_time, operation.output) = (OPEN, Output::Unknown);
     }
     operation
 }
 
-/// Whether the operations, projected onto `keys` and truncated at `until`, are linearizable.
-fn brute_force(history: &History, operations: &[u32], keys: &[Symbol], until: u32) -> bool {
-    let seen = |at: &u32| {
-        let operation = truncate(history.operations[*at as usize], until);
-        let is_relevant = operation.call_time <= until && operation.output != Output::Failed;
+/// Whether the operations, projected onto `keys` and truncated at `cutoff_time`, are linearizable.
+fn brute_force(history: &History, operations: &[u32], keys: &[Symbol], cutoff_time: u32) -> bool {
+    let truncated = |op_index: &u32| {
+        let operation = truncate(history.operations[*op_index as usize], cutoff_time);
+        let is_relevant = operation.call_time <= cutoff_time && operation.output != Output::Failed;
         is_relevant.then_some(operation)
     };
-    let operations: Vec<Operation> = operations.iter().filter_map(seen).collect();
+    let operations: Vec<Operation> = operations.iter().filter_map(truncated).collect();
     can_linearize(history, &operations, (1 << operations.len()) - 1, &KeyStates::new(), keys)
 }
 
 fn can_linearize(
     history: &History,
-    all: &[Operation],
-    left: u32,
+    operations: &[Operation],
+    remaining_mask: u32,
     state: &KeyStates,
     keys: &[Symbol],
 ) -> bool {
-    let rest = || (0..all.len()).filter(|at| left >> at & 1 == 1);
-    if rest().all(|at| all[at].is_open()) {
+    let remaining = || (0..operations.len()).filter(|op_index| remaining_mask >> op_index & 1 == 1);
+    if remaining().all(|op_index| operations[op_index].is_open()) {
         return true;
     }
-    let first = rest().map(|at| all[at].return_time).min().unwrap_or(OPEN);
-    rest().filter(|at| all[*at].call_time < first).any(|at| {
-        step(history, state, &all[at], keys)
-            .is_some_and(|state| can_linearize(history, all, left & !(1 << at), &state, keys))
-    })
+    let earliest_return =
+        remaining().map(|op_index| operations[op_index].return_time).min().unwrap_or(OPEN);
+    remaining().filter(|op_index| operations[*op_index].call_time < earliest_return).any(
+        |op_index| {
+            step(history, state, &operations[op_index], keys).is_some_and(|state| {
+                can_linearize(history, operations, remaining_mask & !(1 << op_index), &state, keys)
+            })
+        },
+    )
 }
 
 /// Simulates random clients of a faulty multi-key store.
@@ -97,14 +111,14 @@ struct HistoryGenerator {
     corrupt_percent: u64,
     loss_percent: u64,
     torn_percent: u64,
-    appends: bool,
+    use_appends: bool,
     time: u32,
 }
 
 #[derive(Clone, Copy)]
-enum Stage {
+enum Progress {
     Called,
-    PartlyApplied(usize),
+    PartlyApplied { applied_count: usize },
     Applied,
 }
 
@@ -122,7 +136,7 @@ impl HistoryGenerator {
         values.push(ABSENT);
         let corrupt_percent = if torn_only { 0 } else { rng.below(30) };
         let torn_percent = if torn_only { 90 } else { rng.below(2) * 30 };
-        let (loss_percent, appends) = (rng.below(40), !torn_only && rng.below(2) == 0);
+        let (loss_percent, use_appends) = (rng.below(40), !torn_only && rng.below(2) == 0);
         let state = BTreeMap::new();
         Self {
             rng,
@@ -134,39 +148,39 @@ impl HistoryGenerator {
             corrupt_percent,
             loss_percent,
             torn_percent,
-            appends,
+            use_appends,
             time: 0,
         }
     }
 
     fn run(mut self) -> History {
-        let more = if self.torn_only { 2 } else { 0 };
-        let (count, clients) = (2 + more + self.rng.below(7) as usize, 2 + self.rng.below(3));
+        let extra_ops = if self.torn_only { 2 } else { 0 };
+        let (count, clients) = (2 + extra_ops + self.rng.below(7) as usize, 2 + self.rng.below(3));
         for client in 0..clients {
             let name = self.history.symbols.intern(["c1", "c2", "c3", "c4"][client as usize]);
             self.history.clients.push(name);
         }
-        let mut open: Vec<Option<(usize, Stage)>> = vec![None; clients as usize];
+        let mut open: Vec<Option<(usize, Progress)>> = vec![None; clients as usize];
         while self.history.operations.len() < count || open.iter().any(Option::is_some) {
             let client = self.rng.below(clients) as usize;
             open[client] = match open[client] {
                 None if self.history.operations.len() < count => {
                     self.call(client as u32);
-                    Some((self.history.operations.len() - 1, Stage::Called))
+                    Some((self.history.operations.len() - 1, Progress::Called))
                 }
                 None => None,
                 // The request is lost.
-                Some((_, Stage::Called)) if self.rng.below(400) < self.loss_percent => None,
-                Some((at, Stage::Called)) => self.execute(at),
-                Some((at, Stage::PartlyApplied(done))) => {
-                    let accesses = self.accesses(at);
-                    (done..accesses.len()).for_each(|index| self.apply(accesses[index]));
-                    Some((at, Stage::Applied))
+                Some((_, Progress::Called)) if self.rng.below(400) < self.loss_percent => None,
+                Some((op_index, Progress::Called)) => self.execute(op_index),
+                Some((op_index, Progress::PartlyApplied { applied_count })) => {
+                    let accesses = self.accesses(op_index);
+                    (applied_count..accesses.len()).for_each(|index| self.apply(accesses[index]));
+                    Some((op_index, Progress::Applied))
                 }
-                Some((at, Stage::Applied)) => {
+                Some((op_index, Progress::Applied)) => {
                     match self.rng.below(100) < self.loss_percent {
-                        true => self.history.operations[at].output = Output::Unknown,
-                        false => self.respond(at),
+                        true => self.history.operations[op_index].output = Output::Unknown,
+                        false => self.respond(op_index),
                     }
                     None
                 }
@@ -175,20 +189,20 @@ impl HistoryGenerator {
         self.history
     }
 
-    fn value(&mut self) -> Symbol {
+    fn random_value(&mut self) -> Symbol {
         self.values[self.rng.below(self.values.len() as u64) as usize]
     }
 
-    fn input(&mut self) -> Input {
-        let (one, other) = (self.value(), self.value());
+    fn random_input(&mut self) -> Input {
+        let (value, new_value) = (self.random_value(), self.random_value());
         match self.rng.below(10) {
             0..4 => Input::Get,
-            4 | 5 => Input::Put(one),
+            4 | 5 => Input::Put(value),
             6 if self.torn_only => Input::Get,
-            6 => Input::Cas(one, other),
+            6 => Input::Cas { expected: value, new: new_value },
             7 => Input::Delete,
-            _ if self.appends => Input::Append(one),
-            _ => Input::Put(one),
+            _ if self.use_appends => Input::Append(value),
+            _ => Input::Put(value),
         }
     }
 
@@ -197,18 +211,18 @@ impl HistoryGenerator {
         let count = if is_batch { 2 + self.rng.below(2) } else { 1 };
         let first = self.history.accesses.len() as u32;
         let mut accesses = Vec::new();
-        let reads = self.rng.below(2) == 0;
+        let is_read_batch = self.rng.below(2) == 0;
         for index in 0..count {
             let mut key = self.keys[self.rng.below(self.keys.len() as u64) as usize];
-            let mut input = self.input();
+            let mut input = self.random_input();
             if self.torn_only && is_batch {
                 key = self.keys[index as usize % self.keys.len()];
-                input = if reads { Input::Get } else { Input::Put(self.value()) };
+                input = if is_read_batch { Input::Get } else { Input::Put(self.random_value()) };
             }
             accesses.push(Access { key, input, output: Output::Unknown });
         }
         let input = match is_batch {
-            true => Input::Batch(first, count as u32),
+            true => Input::Batch { offset: first, len: count as u32 },
             false => accesses[0].input,
         };
         self.history.operations.push(Operation {
@@ -228,50 +242,54 @@ impl HistoryGenerator {
     }
 
     /// Indexes into `History::accesses` for a batch; a single `None` otherwise.
-    fn accesses(&self, at: usize) -> Vec<Option<usize>> {
-        match self.history.operations[at].input {
-            Input::Batch(first, count) => {
+    fn accesses(&self, op_index: usize) -> Vec<Option<usize>> {
+        match self.history.operations[op_index].input {
+            Input::Batch { offset: first, len: count } => {
                 (first..first + count).map(|it| Some(it as usize)).collect()
             }
             _ => vec![None],
         }
     }
 
-    fn execute(&mut self, at: usize) -> Option<(usize, Stage)> {
-        let operation = self.history.operations[at];
-        let found = |key: Symbol| self.state.get(&key).copied().unwrap_or(ABSENT);
-        let differs = |access: &Access| match access.input {
-            Input::Cas(from, _) => found(access.key) != from,
+    fn execute(&mut self, op_index: usize) -> Option<(usize, Progress)> {
+        let operation = self.history.operations[op_index];
+        let value_of = |key: Symbol| self.state.get(&key).copied().unwrap_or(ABSENT);
+        let is_mismatch = |access: &Access| match access.input {
+            Input::Cas { expected: from, .. } => value_of(access.key) != from,
             _ => false,
         };
-        let compares: Vec<Access> = self.history.accesses_of(&operation).filter(differs).collect();
+        let mismatches: Vec<Access> =
+            self.history.accesses_of(&operation).filter(is_mismatch).collect();
         if operation.is_batch() {
             // On a mismatch, either reject the whole batch or apply the rest.
-            if !compares.is_empty() && self.rng.below(2) == 0 {
-                self.end(at, Output::Failed);
+            if !mismatches.is_empty() && self.rng.below(2) == 0 {
+                self.complete(op_index, Output::Failed);
                 return None;
             }
-            let accesses = self.accesses(at);
+            let accesses = self.accesses(op_index);
             // Comparisons see the state before the batch.
             for index in accesses.iter().flatten() {
                 let access = self.history.accesses[*index];
-                if let Input::Cas(from, _) = access.input {
+                if let Input::Cas { expected: from, .. } = access.input {
                     let before = self.state.get(&access.key).copied().unwrap_or(ABSENT);
-                    let done = before == from;
-                    let output = if done { Output::Done } else { Output::Mismatch };
+                    let is_match = before == from;
+                    let output = if is_match { Output::Done } else { Output::Mismatch };
                     self.history.accesses[*index].output = output;
                 }
             }
             let torn = self.rng.below(100) < self.torn_percent;
-            let half = if torn { 1 } else { accesses.len() };
-            accesses[..half].iter().for_each(|index| self.apply(*index));
-            return Some((at, if torn { Stage::PartlyApplied(half) } else { Stage::Applied }));
+            let applied_count = if torn { 1 } else { accesses.len() };
+            accesses[..applied_count].iter().for_each(|index| self.apply(*index));
+            return Some((
+                op_index,
+                if torn { Progress::PartlyApplied { applied_count } } else { Progress::Applied },
+            ));
         }
-        let before = found(operation.key);
+        let before = value_of(operation.key);
         let Access { key, input, .. } = self.history.accesses_of(&operation).next()?;
-        self.history.operations[at].output = match input {
+        self.history.operations[op_index].output = match input {
             Input::Get => Output::Found(before),
-            Input::Cas(from, _) if from != before => match self.rng.below(2) {
+            Input::Cas { expected: from, .. } if from != before => match self.rng.below(2) {
                 0 => Output::Mismatch,
                 _ => Output::Found(before),
             },
@@ -280,7 +298,7 @@ impl HistoryGenerator {
                 Output::Done
             }
         };
-        Some((at, Stage::Applied))
+        Some((op_index, Progress::Applied))
     }
 
     fn apply(&mut self, index: Option<usize>) {
@@ -297,47 +315,47 @@ impl HistoryGenerator {
     }
 
     fn write(&mut self, key: Symbol, input: Input) {
-        let now = self.state.get(&key).copied().unwrap_or(ABSENT);
+        let current = self.state.get(&key).copied().unwrap_or(ABSENT);
         let value = match input {
-            Input::Put(value) | Input::Cas(_, value) => value,
-            Input::Append(more) => {
-                let words = &mut self.history.symbols;
-                let text = [words.text(now), words.text(more)].concat();
-                words.intern(&text)
+            Input::Put(value) | Input::Cas { new: value, .. } => value,
+            Input::Append(suffix) => {
+                let symbols = &mut self.history.symbols;
+                let text = [symbols.text(current), symbols.text(suffix)].concat();
+                symbols.intern(&text)
             }
             _ => ABSENT,
         };
         self.state.insert(key, value);
     }
 
-    fn end(&mut self, at: usize, output: Output) {
-        let operation = &mut self.history.operations[at];
+    fn complete(&mut self, op_index: usize, output: Output) {
+        let operation = &mut self.history.operations[op_index];
         (operation.output, operation.return_time, operation.return_ref) =
             (output, self.time, self.time);
         self.time += 1;
     }
 
     /// Completes an operation, possibly corrupting its output.
-    fn respond(&mut self, at: usize) {
-        for index in self.accesses(at) {
+    fn respond(&mut self, op_index: usize) {
+        for index in self.accesses(op_index) {
             let response = match index {
                 Some(index) => self.history.accesses[index].output,
-                None => self.history.operations[at].output,
+                None => self.history.operations[op_index].output,
             };
             let corrupt = self.rng.below(100) < self.corrupt_percent;
             let response = match response {
-                Output::Found(_) if corrupt => Output::Found(self.value()),
+                Output::Found(_) if corrupt => Output::Found(self.random_value()),
                 Output::Mismatch if corrupt => Output::Done,
                 response => response,
             };
             match index {
                 Some(index) => self.history.accesses[index].output = response,
-                None => self.history.operations[at].output = response,
+                None => self.history.operations[op_index].output = response,
             }
         }
-        let operation = self.history.operations[at];
+        let operation = self.history.operations[op_index];
         let output = if operation.is_batch() { Output::Done } else { operation.output };
-        self.end(at, output);
+        self.complete(op_index, output);
     }
 }
 
@@ -350,39 +368,39 @@ struct Coverage {
     multi_key_violations: u32,
     /// Violations in which each key alone is linearizable.
     cross_key_only: u32,
-    open: u32,
+    open_ops: u32,
     open_batches: u32,
-    empty: u32,
-    absent: u32,
+    empty_values: u32,
+    absent_reads: u32,
     appends: u32,
-    compares: u32,
+    cas_ops: u32,
 }
 
 impl Coverage {
     fn record(&mut self, history: &History) {
-        let any = |is: &dyn Fn(&Access) -> bool| {
+        let count_if_any = |predicate: &dyn Fn(&Access) -> bool| {
             u32::from(
                 history
                     .operations
                     .iter()
-                    .any(|it| history.accesses_of(it).any(|access| is(&access))),
+                    .any(|it| history.accesses_of(it).any(|access| predicate(&access))),
             )
         };
         let is_open = |it: &&Operation| it.is_open();
         let mut open = history.operations.iter().filter(is_open);
         self.open_batches += u32::from(open.clone().any(Operation::is_batch));
-        self.open += u32::from(open.next().is_some());
+        self.open_ops += u32::from(open.next().is_some());
         let empty = |symbol: Symbol| symbol != ABSENT && history.symbols.text(symbol).is_empty();
-        self.empty += any(&|access| match (access.input, access.output) {
-            (Input::Put(symbol) | Input::Append(symbol) | Input::Cas(_, symbol), _) => {
+        self.empty_values += count_if_any(&|access| match (access.input, access.output) {
+            (Input::Put(symbol) | Input::Append(symbol) | Input::Cas { new: symbol, .. }, _) => {
                 empty(symbol)
             }
             (_, Output::Found(symbol)) => empty(symbol),
             _ => false,
         });
-        self.absent += any(&|access| access.output == Output::Found(ABSENT));
-        self.appends += any(&|access| matches!(access.input, Input::Append(_)));
-        self.compares += any(&|access| matches!(access.input, Input::Cas(..)));
+        self.absent_reads += count_if_any(&|access| access.output == Output::Found(ABSENT));
+        self.appends += count_if_any(&|access| matches!(access.input, Input::Append(_)));
+        self.cas_ops += count_if_any(&|access| matches!(access.input, Input::Cas { .. }));
     }
 }
 
@@ -400,29 +418,38 @@ fn assert_linearization(
     operations: &[u32],
     order: &[u32],
     keys: &[Symbol],
-    until: u32,
+    cutoff_time: u32,
 ) {
-    let seen = |at: u32| truncate(history.operations[at as usize], until);
+    let truncated = |op_index: u32| truncate(history.operations[op_index as usize], cutoff_time);
     let mut state = KeyStates::new();
-    for (index, at) in order.iter().enumerate() {
-        let next = step(history, &state, &seen(*at), keys);
-        state = next.unwrap_or_else(|| panic!("operation {at} is illegal in {order:?} of {history:?}"));
-        let in_time = |earlier: &u32| seen(*at).return_time > seen(*earlier).call_time;
-        assert!(order[..index].iter().all(in_time), "{order:?} of {history:?}");
+    for (index, op_index) in order.iter().enumerate() {
+        let next = step(history, &state, &truncated(*op_index), keys);
+        state = next.unwrap_or_else(|| {
+            panic!("operation {op_index} is illegal in {order:?} of {history:?}")
+        });
+        let respects_real_time =
+            |earlier: &u32| truncated(*op_index).return_time > truncated(*earlier).call_time;
+        assert!(order[..index].iter().all(respects_real_time), "{order:?} of {history:?}");
     }
-    for at in operations {
-        let must = !seen(*at).is_open() && seen(*at).output != Output::Failed;
-        assert!(!must || order.contains(at), "{at} is not in {order:?} of {history:?}");
+    for op_index in operations {
+        let is_required =
+            !truncated(*op_index).is_open() && truncated(*op_index).output != Output::Failed;
+        assert!(
+            !is_required || order.contains(op_index),
+            "{op_index} is not in {order:?} of {history:?}"
+        );
     }
 }
 
 /// Asserts that the violation starts at its culprit and that the counterexample is minimal.
 fn assert_violation(history: &History, violation: &Violation, operations: &[u32]) {
     let Violation { keys, culprit, order, counterexample, is_minimal } = violation;
-    let at = |operation: u32| &history.operations[operation as usize];
-    let return_time = at(*culprit).return_time;
-    let about = |it: &&u32| history.accesses_of(at(**it)).any(|access| keys.contains(&access.key));
-    let operations: Vec<u32> = operations.iter().filter(about).copied().collect();
+    let operation_at = |operation: u32| &history.operations[operation as usize];
+    let return_time = operation_at(*culprit).return_time;
+    let touches_keys = |it: &&u32| {
+        history.accesses_of(operation_at(**it)).any(|access| keys.contains(&access.key))
+    };
+    let operations: Vec<u32> = operations.iter().filter(touches_keys).copied().collect();
     assert!(
         !brute_force(history, &operations, keys, return_time),
         "should be non-linearizable once the culprit returns: {history:?}"
@@ -433,32 +460,38 @@ fn assert_violation(history: &History, violation: &Violation, operations: &[u32]
     );
     assert_linearization(history, &operations, order, keys, return_time - 1);
     assert!(*is_minimal && counterexample.contains(culprit), "{violation:?} of {history:?}");
-    let without =
-        |out: u32| -> Vec<u32> { counterexample.iter().copied().filter(|it| *it != out).collect() };
+    let without = |removed: u32| -> Vec<u32> {
+        counterexample.iter().copied().filter(|it| *it != removed).collect()
+    };
     assert!(
         !brute_force(history, counterexample, &keys_of(history), return_time),
         "{violation:?} of {history:?}"
     );
-    for out in counterexample.iter().filter(|out| *out != culprit) {
-        let rest = without(*out);
-        let seen = |it: u32| truncate(*at(it), return_time);
-        let changes = |access: &Access| {
+    for removed in counterexample.iter().filter(|removed| *removed != culprit) {
+        let remaining = without(*removed);
+        let truncated = |it: u32| truncate(*operation_at(it), return_time);
+        let is_write = |access: &Access| {
             access.input != Input::Get
                 && !matches!(access.output, Output::Mismatch | Output::Found(_))
         };
-        let written =
-            history.accesses_of(&seen(*out)).filter(|access| changes(access)).collect::<Vec<_>>();
-        let observes = |it: &u32| {
-            history.accesses_of(&seen(*it)).any(|access| {
+        let written = history
+            .accesses_of(&truncated(*removed))
+            .filter(|access| is_write(access))
+            .collect::<Vec<_>>();
+        let observes = |other: &u32| {
+            history.accesses_of(&truncated(*other)).any(|access| {
                 !matches!(access.input, Input::Put(_) | Input::Delete | Input::Append(_))
                     && keys.contains(&access.key)
                     && written.iter().any(|write| write.key == access.key)
             })
         };
         // Writes may be retained to explain a read; everything else must be necessary.
-        if !rest.iter().any(observes) {
-            let left = brute_force(history, &rest, keys, return_time);
-            assert!(left, "not minimal: operation {out} is removable from {violation:?} of {history:?}");
+        if !remaining.iter().any(observes) {
+            let is_linearizable = brute_force(history, &remaining, keys, return_time);
+            assert!(
+                is_linearizable,
+                "not minimal: operation {removed} is removable from {violation:?} of {history:?}"
+            );
         }
     }
 }
@@ -469,57 +502,65 @@ fn multi_key_histories_match_brute_force() {
     let mut counts = Coverage::default();
     for seed in 0..rounds {
         let history = Rc::new(HistoryGenerator::new(seed).run());
-        let all: Vec<u32> = (0..history.operations.len() as u32).collect();
+        let all_ops: Vec<u32> = (0..history.operations.len() as u32).collect();
         let keys = keys_of(&history);
         counts.record(&history);
         let mut checker =
             LinearizabilityChecker::new(history.clone(), ModelKind::Store, Budget::default())
                 .expect("model should support all operations");
         while !checker.advance(5) {}
-        let expected = brute_force(&history, &all, &keys, OPEN);
-        let multi_key = checker.partitions().iter().any(|part| part.keys.len() > 1);
+        let expected = brute_force(&history, &all_ops, &keys, OPEN);
+        let multi_key = checker.partitions().iter().any(|partition| partition.keys.len() > 1);
         counts.multi_key += u32::from(multi_key);
         match checker.verdict() {
             Some(Verdict::Linearizable) => {
                 assert!(expected, "seed {seed}: {history:?}");
-                for part in checker.partitions() {
-                    assert_linearization(&history, &part.operations, &part.order, &part.keys, OPEN);
+                for partition in checker.partitions() {
+                    assert_linearization(
+                        &history,
+                        &partition.operations,
+                        &partition.order,
+                        &partition.keys,
+                        OPEN,
+                    );
                 }
                 counts.linearizable += 1;
             }
             Some(Verdict::NotLinearizable) => {
                 assert!(!expected, "seed {seed}: {history:?}");
                 let violation = checker.violation().expect("violation should be explained");
-                let part = checker.partitions().iter();
-                let part = part.filter(|part| part.keys.contains(&violation.keys[0]));
+                let partition = checker.partitions().iter();
+                let partition =
+                    partition.filter(|partition| partition.keys.contains(&violation.keys[0]));
                 assert_violation(
                     &history,
                     violation,
-                    &part.flat_map(|it| it.operations.clone()).collect::<Vec<_>>(),
+                    &partition.flat_map(|it| it.operations.clone()).collect::<Vec<_>>(),
                 );
-                let alone = |key: &Symbol| brute_force(&history, &all, &[*key], OPEN);
+                let is_key_linearizable =
+                    |key: &Symbol| brute_force(&history, &all_ops, &[*key], OPEN);
                 counts.violations += 1;
                 counts.multi_key_violations += u32::from(multi_key);
-                counts.cross_key_only += u32::from(keys.iter().all(alone));
+                counts.cross_key_only += u32::from(keys.iter().all(is_key_linearizable));
             }
             other => panic!("seed {seed}: {other:?} of {history:?}"),
         }
     }
     println!("{rounds} histories: {counts:?}");
     let min_count = (rounds / 200) as u32;
-    for (what, count) in [
+    for (case, count) in [
         ("linearizable", counts.linearizable),
         ("violations", counts.violations),
         ("multi-key partitions", counts.multi_key),
         ("multi-key violations", counts.multi_key_violations),
         ("violations in which each key alone is linearizable", counts.cross_key_only),
-        ("open operations", counts.open),
+        ("open operations", counts.open_ops),
         ("open batches", counts.open_batches),
-        ("empty values", counts.empty),
-        ("absent keys", counts.absent),
+        ("empty values", counts.empty_values),
+        ("absent keys", counts.absent_reads),
         ("appends", counts.appends),
-        ("compare-and-set operations", counts.compares),
+        ("compare-and-set operations", counts.cas_ops),
     ] {
-        assert!(count > min_count, "{what}: {count} of {rounds}");
+        assert!(count > min_count, "{case}: {count} of {rounds}");
     }
 }

@@ -17,13 +17,13 @@ fn scheme() -> impl Strategy<Value = IdScheme> {
 
 /// Clock steps in milliseconds: mostly forward, sometimes zero, backward or extreme.
 fn clock_steps() -> impl Strategy<Value = Vec<i64>> {
-    let one = prop_oneof![
+    let step = prop_oneof![
         6 => 0..3_i64,
         2 => 1..2_000_i64,
         2 => -2_000..0_i64,
         1 => any::<i64>(),
     ];
-    prop::collection::vec(one, 1..200)
+    prop::collection::vec(step, 1..200)
 }
 
 proptest! {
@@ -44,15 +44,15 @@ proptest! {
                     prop_assert!(seen.insert(id), "duplicate ID {}", scheme.format(id));
                     prop_assert!(scheme.node_id(id).is_none_or(|node_id| node_id == node));
                     let candidates = decode(&scheme.format(id)).map_err(|error| TestCaseError::fail(error.message()))?;
-                    prop_assert!(candidates.iter().any(|it| it.kind == Some(scheme) && it.id == id));
+                    prop_assert!(candidates.iter().any(|it| it.scheme == Some(scheme) && it.id == id));
                     for candidate in candidates {
-                        let bits: u32 = candidate.parts.iter().map(|part| part.bits).sum();
+                        let bits: u32 = candidate.fields.iter().map(|part| part.bits).sum();
                         prop_assert_eq!(bits, candidate.bits);
                     }
                 }
-                Err(GenerateError::Wait(until)) => prop_assert!(until > now, "retry time should be in the future"),
-                Err(GenerateError::Node) => prop_assert!(node >= scheme.max_nodes()),
-                Err(GenerateError::ClockRegression(_) | GenerateError::Full | GenerateError::Time) => {}
+                Err(GenerateError::WaitUntil(until)) => prop_assert!(until > now, "retry time should be in the future"),
+                Err(GenerateError::NodeOutOfRange) => prop_assert!(node >= scheme.max_nodes()),
+                Err(GenerateError::ClockRegression(_) | GenerateError::Exhausted | GenerateError::TimeOutOfRange) => {}
             }
         }
     }
@@ -110,7 +110,7 @@ proptest! {
     #[test]
     fn every_u64_decodes(number in any::<u64>()) {
         let candidates = decode(&number.to_string()).map_err(|error| TestCaseError::fail(error.message()))?;
-        prop_assert!(candidates.iter().any(|it| it.kind == Some(IdScheme::Increment)));
+        prop_assert!(candidates.iter().any(|it| it.scheme == Some(IdScheme::Increment)));
         prop_assert!(candidates.iter().all(|it| it.id == u128::from(number)));
     }
 

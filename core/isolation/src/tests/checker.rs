@@ -29,75 +29,75 @@ fn reinserts_deleted_key(run: &RandomRun) -> bool {
 
 /// Runs the isolation checker. Transaction IDs start at 1, after the initial load.
 pub(super) fn check_run(run: &RandomRun) -> IsolationReport {
-    let (mut symbols, mut known) = (SymbolTable::default(), Vec::new());
+    let (mut symbols, mut interned) = (SymbolTable::default(), Vec::new());
     let mut symbol = |number: i64| {
         let symbol = symbols.intern(&number.to_string());
-        if !known.contains(&(symbol, number)) {
-            known.push((symbol, number));
+        if !interned.contains(&(symbol, number)) {
+            interned.push((symbol, number));
         }
         symbol
     };
-    let loaded = run.initial_versions.iter().map(|(key, number, value)| {
+    let loaded = run.initial_versions.iter().map(|(key, version_id, value)| {
         let (key, value) = (symbol(*key), symbol(*value));
-        Version { writer: None, key, number: *number, value, is_retained: true }
+        Version { writer: None, key, number: *version_id, value, is_retained: true }
     });
     let (mut versions, mut reads): (Vec<Version>, _) = (loaded.collect(), Vec::new());
     let undone = run.accesses.iter().filter_map(|access| match access.kind {
-        AccessKind::Undo(_, number) => Some(number),
+        AccessKind::Undo(_, version_id) => Some(version_id),
         AccessKind::Read(..) | AccessKind::Write(..) => None,
     });
     let undone: Vec<VersionId> = undone.collect();
     for access in &run.accesses {
-        let by = access.txn.0.checked_sub(1);
+        let txn_index = access.txn.0.checked_sub(1);
         match &access.kind {
-            AccessKind::Write(key, number, value) => {
+            AccessKind::Write(key, version_id, value) => {
                 let (key, value) = (symbol(*key), value.map_or(ABSENT, &mut symbol));
-                let is_kept = !undone.contains(number);
+                let is_retained = !undone.contains(version_id);
                 versions.push(Version {
-                    writer: by,
+                    writer: txn_index,
                     key,
-                    number: *number,
+                    number: *version_id,
                     value,
-                    is_retained: is_kept,
+                    is_retained: is_retained,
                 });
             }
             AccessKind::Read(filter, seen) => {
                 let seen: Vec<_> =
-                    seen.iter().map(|(key, number)| (symbol(*key), *number)).collect();
-                reads.extend(by.map(|by| (by, *filter, seen)));
+                    seen.iter().map(|(key, version_id)| (symbol(*key), *version_id)).collect();
+                reads.extend(txn_index.map(|txn_index| (txn_index, *filter, seen)));
             }
             AccessKind::Undo(..) => {}
         }
     }
-    let number =
-        |symbol: Symbol| known.iter().find(|entry| entry.0 == symbol).map_or(0, |entry| entry.1);
+    let resolve =
+        |symbol: Symbol| interned.iter().find(|entry| entry.0 == symbol).map_or(0, |entry| entry.1);
     let matches = |filter: Filter| {
         move |key: Symbol, value: Symbol| match value {
-            ABSENT => filter.covers_key(number(key)),
-            value => filter.matches(number(key), number(value)),
+            ABSENT => filter.covers_key(resolve(key)),
+            value => filter.matches(resolve(key), resolve(value)),
         }
     };
-    let named = |filter: Filter| {
-        let keys = known.iter().filter(|(_, number)| filter.covers_key(*number));
+    let lookup_keys = |filter: Filter| {
+        let keys = interned.iter().filter(|(_, number)| filter.covers_key(*number));
         filter.is_point_lookup().then(|| keys.map(|(symbol, _)| *symbol).collect())
     };
-    let to_read = |(by, filter, seen): (u32, Filter, _)| {
-        let (keys, matches) = (named(filter), matches(filter));
-        StatementRead { reader: by, keys, predicate: matches, seen }
+    let to_read = |(txn_index, filter, visible): (u32, Filter, _)| {
+        let (keys, matches) = (lookup_keys(filter), matches(filter));
+        StatementRead { reader: txn_index, keys, predicate: matches, visible }
     };
     let reads: Vec<_> = reads.into_iter().map(to_read).collect();
-    let all = (0..run.count as u32).map(|at| Transaction {
+    let transactions = (0..run.txn_count as u32).map(|index| Transaction {
         client: ABSENT,
-        call_time: at,
+        call_time: index,
         return_time: OPEN,
-        outcome: match run.committed.contains(&TransactionId(at + 1)) {
+        outcome: match run.committed.contains(&TransactionId(index + 1)) {
             true => TxnOutcome::Committed,
             false => TxnOutcome::Aborted,
         },
         accesses: Vec::new(),
-        display_id: at + 1,
+        display_id: index + 1,
     });
-    let history = TxnHistory { transactions: all.collect(), symbols };
+    let history = TxnHistory { transactions: transactions.collect(), symbols };
     check_exact(&history, &versions, &reads)
 }
 
@@ -116,10 +116,10 @@ fn checker_is_sound_for_postgresql_levels() {
 #[test]
 fn checker_is_sound_for_locking_levels() {
     assert_guarantees(&[
-        (IsolationLevel::LockedReadUncommitted, "read-uncommitted", false),
-        (IsolationLevel::LockedReadCommitted, "read-committed", false),
-        (IsolationLevel::LockedRepeatableRead, "repeatable-read", false),
-        (IsolationLevel::LockedSerializable, "serializable", true),
+        (IsolationLevel::LockingReadUncommitted, "read-uncommitted", false),
+        (IsolationLevel::LockingReadCommitted, "read-committed", false),
+        (IsolationLevel::LockingRepeatableRead, "repeatable-read", false),
+        (IsolationLevel::LockingSerializable, "serializable", true),
         (IsolationLevel::MySqlReadUncommitted, "read-uncommitted", false),
         (IsolationLevel::MySqlReadCommitted, "read-committed", false),
         (IsolationLevel::MySqlRepeatableRead, "read-committed", false),
@@ -157,36 +157,36 @@ fn checker_is_sound_for_no_wait_and_timestamp_levels() {
 #[test]
 fn every_planted_bug_is_caught() {
     for (bug, level, guarantee) in [
-        (Bug::BlindDeletes, IsolationLevel::RepeatableRead, "snapshot-isolation"),
-        (Bug::BlindDeletes, IsolationLevel::Optimistic, "serializable"),
-        (Bug::LateSnapshot, IsolationLevel::RepeatableRead, "snapshot-isolation"),
+        (Bug::IgnoreConcurrentDeletes, IsolationLevel::RepeatableRead, "snapshot-isolation"),
+        (Bug::IgnoreConcurrentDeletes, IsolationLevel::Optimistic, "serializable"),
+        (Bug::SnapshotPerStatement, IsolationLevel::RepeatableRead, "snapshot-isolation"),
         (Bug::RowSnapshots, IsolationLevel::RepeatableRead, "snapshot-isolation"),
         (Bug::EarlyGc, IsolationLevel::RepeatableRead, "read-committed"),
-        (Bug::UntrackedSearches, IsolationLevel::Serializable, "serializable"),
+        (Bug::UntrackedPredicateReads, IsolationLevel::Serializable, "serializable"),
         (Bug::EarlyUnlock, IsolationLevel::ReadCommitted, "read-committed"),
         (Bug::TwoOracles, IsolationLevel::RepeatableRead, "snapshot-isolation"),
-        (Bug::EarlyTimestamp, IsolationLevel::CockroachSerializable, "serializable"),
-        (Bug::BlindRefresh, IsolationLevel::CockroachSerializable, "serializable"),
+        (Bug::SkipTimestampPush, IsolationLevel::CockroachSerializable, "serializable"),
+        (Bug::SkipReadRefresh, IsolationLevel::CockroachSerializable, "serializable"),
         (Bug::TwoCyclesOnly, IsolationLevel::Serializable, "serializable"),
     ] {
         let mut rng = Rng::derive(15, 17);
         let bugs = Bugs::default().with(bug);
-        let mut caught =
+        let mut is_caught =
             |_: &u32| !check_run(&random_run_with_bugs(level, bugs, &mut rng)).allows(guarantee);
-        let found = (0..4_000).filter(&mut caught).take(3).count();
-        assert_eq!(found, 3, "{bug:?} should violate {guarantee} at {level:?}");
+        let detections = (0..4_000).filter(&mut is_caught).take(3).count();
+        assert_eq!(detections, 3, "{bug:?} should violate {guarantee} at {level:?}");
     }
 }
 
 #[test]
-fn a_search_misses_a_row_only_if_its_version_was_collected() {
+fn predicate_read_misses_rows_only_with_early_gc() {
     for bugs in [Bugs::default(), Bugs::default().with(Bug::EarlyGc)] {
         let mut rng = Rng::derive(15, 20);
-        let mut all = (0..1_000).flat_map(|_| {
+        let mut anomalies = (0..1_000).flat_map(|_| {
             check_run(&random_run_with_bugs(IsolationLevel::RepeatableRead, bugs, &mut rng))
                 .anomalies
         });
-        assert_eq!(all.any(|it| it.name == "predicate-read-miss"), bugs != Bugs::default());
+        assert_eq!(anomalies.any(|it| it.name == "predicate-read-miss"), bugs != Bugs::default());
     }
 }
 
@@ -196,29 +196,35 @@ fn reused_timestamp_is_caught() {
         let mut engine = Engine::new([(1, 1), (2, 1)]);
         engine.set_bugs(bugs);
         engine.enable_access_log();
-        let (start, level) = (engine.versions(), IsolationLevel::CockroachSerializable);
-        let (one, other) = (engine.begin(level), engine.begin(level));
-        for id in [one, other] {
+        let (initial_versions, level) = (engine.versions(), IsolationLevel::CockroachSerializable);
+        let (first, second) = (engine.begin(level), engine.begin(level));
+        for id in [first, second] {
             engine.execute(id, Statement::Read(Filter::All));
         }
-        engine.execute(one, Statement::Update(Filter::Key(1), Assignment::To(0)));
-        engine.execute(other, Statement::Update(Filter::Key(2), Assignment::To(0)));
-        assert_eq!(engine.commit(one), StatementStatus::Done(StatementOutput::Ended(true)));
-        assert_eq!(engine.commit(other), StatementStatus::Failed(TxnError::SerializationFailure));
-        let retry = engine.begin_after(other, level);
+        engine.execute(first, Statement::Update(Filter::Key(1), Assignment::To(0)));
+        engine.execute(second, Statement::Update(Filter::Key(2), Assignment::To(0)));
+        assert_eq!(
+            engine.commit(first),
+            StatementStatus::Done(StatementOutput::Ended { committed: true })
+        );
+        assert_eq!(engine.commit(second), StatementStatus::Failed(TxnError::SerializationFailure));
+        let retry = engine.begin_after(second, level);
         engine.execute(retry, Statement::Read(Filter::All));
         engine.execute(retry, Statement::Update(Filter::Key(2), Assignment::To(0)));
-        assert_eq!(engine.commit(retry), StatementStatus::Done(StatementOutput::Ended(true)));
-        let (rows, accesses, done) = (engine.rows(), engine.take_accesses(), Vec::new());
-        let committed = Vec::from([one, retry]);
+        assert_eq!(
+            engine.commit(retry),
+            StatementStatus::Done(StatementOutput::Ended { committed: true })
+        );
+        let (rows, accesses, histories) = (engine.rows(), engine.take_accesses(), Vec::new());
+        let committed = Vec::from([first, retry]);
         let run = RandomRun {
             committed,
-            histories: done,
-            count: 3,
+            histories: histories,
+            txn_count: 3,
             rows,
             aborted: true,
             accesses,
-            initial_versions: start,
+            initial_versions: initial_versions,
         };
         assert_eq!(check_run(&run).allows("serializable"), bugs == Bugs::default(), "{bugs:?}");
     }
@@ -226,10 +232,10 @@ fn reused_timestamp_is_caught() {
 
 #[test]
 fn each_level_violates_the_next_stronger_one() {
-    for (level, next) in [
-        (IsolationLevel::LockedReadUncommitted, "read-committed"),
-        (IsolationLevel::LockedReadCommitted, "repeatable-read"),
-        (IsolationLevel::LockedRepeatableRead, "serializable"),
+    for (level, stronger_model) in [
+        (IsolationLevel::LockingReadUncommitted, "read-committed"),
+        (IsolationLevel::LockingReadCommitted, "repeatable-read"),
+        (IsolationLevel::LockingRepeatableRead, "serializable"),
         (IsolationLevel::ReadCommitted, "snapshot-isolation"),
         (IsolationLevel::ReadCommitted, "monotonic-snapshot-read"),
         (IsolationLevel::MySqlRepeatableRead, "monotonic-view"),
@@ -250,7 +256,7 @@ fn each_level_violates_the_next_stronger_one() {
     ] {
         let mut rng = Rng::derive(15, 18);
         assert!(
-            (0..4_000).any(|_| !check_run(&random_run(level, &mut rng)).allows(next)),
+            (0..4_000).any(|_| !check_run(&random_run(level, &mut rng)).allows(stronger_model)),
             "{level:?}"
         );
     }
@@ -259,14 +265,15 @@ fn each_level_violates_the_next_stronger_one() {
 /// Runs each schedule with and without SSI. An abort is a false positive if the run without SSI is
 /// serializable.
 #[test]
-fn ssi_aborts_where_it_must_and_its_false_positives_are_counted() {
+fn ssi_aborts_all_anomalies_with_few_false_positives() {
     let (mut necessary, mut false_positives) = (0, 0);
     for seed in 0..10_000 {
-        let [plain, tracked] = [IsolationLevel::RepeatableRead, IsolationLevel::Serializable]
-            .map(|level| random_run(level, &mut Rng::derive(seed, 19)));
-        let differs = plain.committed != tracked.committed;
-        let is_serializable = check_run(&plain).allows("serializable");
-        assert!(is_serializable || tracked.aborted, "{seed}");
+        let [without_ssi, with_ssi] =
+            [IsolationLevel::RepeatableRead, IsolationLevel::Serializable]
+                .map(|level| random_run(level, &mut Rng::derive(seed, 19)));
+        let differs = without_ssi.committed != with_ssi.committed;
+        let is_serializable = check_run(&without_ssi).allows("serializable");
+        assert!(is_serializable || with_ssi.aborted, "{seed}");
         necessary += u32::from(!is_serializable);
         false_positives += u32::from(is_serializable && differs);
     }
@@ -280,7 +287,7 @@ fn assert_guarantees(levels: &[Guarantee]) {
     let rounds = shardlab_test_scale::count(1_000, 4_000) as u32;
     for (level, guarantee, serializable) in levels.iter().copied() {
         let mut rng = Rng::derive(15, 16);
-        let (mut rejected, mut false_positives, mut failed) = (0, 0, 0);
+        let (mut rejected, mut false_positives, mut runs_with_aborts) = (0, 0, 0);
         for round in 0..rounds {
             let mut run = random_run(level, &mut rng);
             let report = check_run(&run);
@@ -301,7 +308,7 @@ fn assert_guarantees(levels: &[Guarantee]) {
             );
             rejected += u32::from(!passes);
             false_positives += u32::from(!passes && has_order);
-            failed += u32::from(run.aborted);
+            runs_with_aborts += u32::from(run.aborted);
         }
         assert_eq!(rejected == 0, serializable, "{level:?}: {rejected}");
         // A cyclic history may still have a serial order when values coincide.
@@ -309,6 +316,9 @@ fn assert_guarantees(levels: &[Guarantee]) {
             false_positives * 2 <= rejected.max(1),
             "{level:?}: {false_positives} of {rejected}"
         );
-        assert!(!serializable || failed > rounds / 40, "{level:?}: only {failed} runs had an abort");
+        assert!(
+            !serializable || runs_with_aborts > rounds / 40,
+            "{level:?}: only {runs_with_aborts} runs had an abort"
+        );
     }
 }

@@ -18,12 +18,15 @@ fn outcomes(level: IsolationLevel, steps: &str) -> String {
 #[test]
 fn duplicate_key_error_keeps_shared_lock() {
     for level in [
-        IsolationLevel::LockedSerializable,
+        IsolationLevel::LockingSerializable,
         IsolationLevel::MySqlSerializable,
         IsolationLevel::SqlServerSerializable,
     ] {
         assert_eq!(
-            outcomes(level, "T1 insert 1=5; T3 read 1; T3 commit; T2 delete 1; T1 read 1; T1 commit"),
+            outcomes(
+                level,
+                "T1 insert 1=5; T3 read 1; T3 commit; T2 delete 1; T1 read 1; T1 commit"
+            ),
             "duplicate-key 1=10 ok blocked 1=10 ok T2:ok"
         );
     }
@@ -32,7 +35,10 @@ fn duplicate_key_error_keeps_shared_lock() {
 #[test]
 fn wait_on_aborted_insert_leaves_no_lock() {
     assert_eq!(
-        outcomes(IsolationLevel::LockedReadCommitted, "T1 insert 3=30; T2 read 3; T1 abort; T3 insert 3=31"),
+        outcomes(
+            IsolationLevel::LockingReadCommitted,
+            "T1 insert 3=30; T2 read 3; T1 abort; T3 insert 3=31"
+        ),
         "ok blocked ok T2:none ok"
     );
 }
@@ -40,7 +46,10 @@ fn wait_on_aborted_insert_leaves_no_lock() {
 #[test]
 fn an_optimistic_read_for_update_prevents_write_skew() {
     assert_eq!(
-        outcomes(IsolationLevel::TiDbOptimistic, "T1 lock 2; T2 lock 1; T1 update 1=0; T2 update 2=0; T1 commit; T2 commit"),
+        outcomes(
+            IsolationLevel::TiDbOptimistic,
+            "T1 lock 2; T2 lock 1; T1 update 1=0; T2 update 2=0; T1 commit; T2 commit"
+        ),
         "2=20 1=10 ok ok ok conflict"
     );
 }
@@ -59,11 +68,15 @@ fn serializable_commit_preserves_weaker_snapshots() {
 }
 
 #[test]
-fn levels_with_and_without_a_lock_table_see_each_other() {
-    let outcomes = |one, other, steps| {
-        Schedule::run_with_levels([one, other, other], DeadlockPolicy::Detect, steps)
-            .outcomes
-            .join(" ")
+fn lock_table_and_implicit_locks_conflict() {
+    let outcomes = |first_level, other_level, steps| {
+        Schedule::run_with_levels(
+            [first_level, other_level, other_level],
+            DeadlockPolicy::Detect,
+            steps,
+        )
+        .outcomes
+        .join(" ")
     };
     let yugabyte = |steps| {
         outcomes(
@@ -76,7 +89,10 @@ fn levels_with_and_without_a_lock_table_see_each_other() {
     assert_eq!(yugabyte("T1 read *; T2 update 1=11; T3 insert 3=30"), "1=10,2=20 locked locked");
     let tidb =
         |steps| outcomes(IsolationLevel::TiDbOptimistic, IsolationLevel::TiDbRepeatableRead, steps);
-    assert_eq!(tidb("T1 update 1=50; T2 update 1+1; T1 commit; T2 commit; T3 read 1"), "ok ok locked ok 1=11");
+    assert_eq!(
+        tidb("T1 update 1=50; T2 update 1+1; T1 commit; T2 commit; T3 read 1"),
+        "ok ok locked ok 1=11"
+    );
 }
 
 /// Runs four sessions of back-to-back transactions using every engine feature.
@@ -87,15 +103,15 @@ fn long_run(levels: &[IsolationLevel], seed: u64) -> RandomRun {
         [DeadlockPolicy::Detect, DeadlockPolicy::WoundWait, DeadlockPolicy::WaitDie]
             [seed as usize % 3],
     );
-    let (start, mut committed, mut count) = (engine.versions(), Vec::new(), 0);
-    let (mut open, mut waiting) = ([None; 4], Vec::new());
+    let (initial_versions, mut committed, mut txn_count) = (engine.versions(), Vec::new(), 0);
+    let (mut sessions, mut waiting) = ([None; 4], Vec::new());
     for round in 0..150 {
         if seed % 2 == 1 {
-            engine.observe(Timestamp::at_wall(round / 4));
+            engine.observe(Timestamp::from_wall_micros(round / 4));
         }
-        let slot = &mut open[rng.below(4) as usize];
+        let slot = &mut sessions[rng.below(4) as usize];
         let id = *slot.get_or_insert_with(|| {
-            count += 1;
+            txn_count += 1;
             let level = levels[rng.below(levels.len() as u64) as usize];
             let modes = [
                 ReadOnlyMode::Now,
@@ -103,7 +119,9 @@ fn long_run(levels: &[IsolationLevel], seed: u64) -> RandomRun {
                 ReadOnlyMode::AsOf(Timestamp(engine.gc_watermark.max(1))),
             ];
             match modes.get(rng.below(15) as usize) {
-                Some(mode) => engine.begin_read_only(level, *mode).expect("the snapshot at the GC watermark should be readable"),
+                Some(mode) => engine
+                    .begin_read_only(level, *mode)
+                    .expect("the snapshot at the GC watermark should be readable"),
                 None => engine.begin(level),
             }
         });
@@ -111,7 +129,7 @@ fn long_run(levels: &[IsolationLevel], seed: u64) -> RandomRun {
             continue;
         }
         let statement = random_statement(&mut rng);
-        let step = match rng.below(16) {
+        let status = match rng.below(16) {
             0..4 => {
                 *slot = None;
                 engine.commit(id)
@@ -133,36 +151,40 @@ fn long_run(levels: &[IsolationLevel], seed: u64) -> RandomRun {
             8 => engine.execute(id, Statement::Insert(rng.between(1, 4) as i64, 20)),
             _ => engine.execute(id, statement),
         };
-        let mut next = Some((id, step));
-        while let Some((id, step)) = next {
+        let mut next = Some((id, status));
+        while let Some((id, status)) = next {
             waiting.retain(|it| *it != id);
-            waiting.extend(matches!(step, StatementStatus::Blocked(_)).then_some(id));
+            waiting.extend(matches!(status, StatementStatus::Blocked(_)).then_some(id));
             committed.extend(
-                (step == StatementStatus::Done(StatementOutput::Ended(true))).then_some(id),
+                (status == StatementStatus::Done(StatementOutput::Ended { committed: true }))
+                    .then_some(id),
             );
             next = engine.resume_next();
         }
-        assert!(waiting.len() < open.iter().flatten().count().max(1), "{levels:?} {seed}: all sessions are blocked");
+        assert!(
+            waiting.len() < sessions.iter().flatten().count().max(1),
+            "{levels:?} {seed}: all sessions are blocked"
+        );
     }
     let (rows, accesses) = (engine.rows(), engine.take_accesses());
     RandomRun {
         committed,
         histories: Vec::new(),
-        count,
+        txn_count,
         rows,
         aborted: false,
         accesses,
-        initial_versions: start,
+        initial_versions: initial_versions,
     }
 }
 
 #[test]
 fn long_runs_satisfy_weakest_level() {
     let runs = shardlab_test_scale::count(8, 100);
-    let mut broken = Vec::new();
+    let mut violations = Vec::new();
     for (levels, guarantee) in [
         (&[IsolationLevel::Serializable][..], "serializable"),
-        (&[IsolationLevel::LockedSerializable], "serializable"),
+        (&[IsolationLevel::LockingSerializable], "serializable"),
         (&[IsolationLevel::MySqlSerializable], "serializable"),
         (&[IsolationLevel::SqlServerSerializable], "serializable"),
         (&[IsolationLevel::YugabyteSerializable], "serializable"),
@@ -204,14 +226,14 @@ fn long_runs_satisfy_weakest_level() {
             "read-committed",
         ),
     ] {
-        let mut all = (0..runs).map(|seed| (seed, check_run(&long_run(levels, seed))));
-        if let Some((seed, report)) = all.find(|(_, report)| !report.allows(guarantee)) {
-            broken.push(alloc::format!(
+        let mut reports = (0..runs).map(|seed| (seed, check_run(&long_run(levels, seed))));
+        if let Some((seed, report)) = reports.find(|(_, report)| !report.allows(guarantee)) {
+            violations.push(alloc::format!(
                 "{levels:?} {seed}: {} {}",
                 report.anomalies[0].name,
                 report.anomalies[0].description
             ));
         }
     }
-    assert!(broken.is_empty(), "{broken:#?}");
+    assert!(violations.is_empty(), "{violations:#?}");
 }

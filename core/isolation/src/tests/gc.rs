@@ -11,14 +11,14 @@ const ROWS: [(i64, i64); 4] = [(1, 10), (2, 20), (3, 30), (4, 40)];
 const COMMIT_PROBABILITY_PPM: u32 = 300_000;
 
 /// Resumes waiters in both engines and removes finished ones from `blocked`.
-fn resume_all(engines: &mut [Engine; 2], waits: &mut Vec<TransactionId>) {
+fn resume_all(engines: &mut [Engine; 2], blocked: &mut Vec<TransactionId>) {
     loop {
         let [expected, actual] = engines.each_mut().map(Engine::resume_next);
         assert_eq!(format!("{expected:?}"), format!("{actual:?}"));
         match expected {
             None => return,
             Some((_, StatementStatus::Blocked(_))) => {}
-            Some((id, _)) => waits.retain(|waiting| *waiting != id),
+            Some((id, _)) => blocked.retain(|waiting| *waiting != id),
         }
     }
 }
@@ -42,27 +42,27 @@ fn gc_and_fast_path_preserve_results() {
             engines[0].prune_threshold = usize::MAX;
             engines[0].enable_access_log();
             let begin = |engines: &mut [Engine; 2]| engines.each_mut().map(|it| it.begin(level))[0];
-            let mut open: Vec<TransactionId> = (0..5).map(|_| begin(&mut engines)).collect();
-            let mut waits = Vec::new();
+            let mut active_txns: Vec<TransactionId> = (0..5).map(|_| begin(&mut engines)).collect();
+            let mut blocked = Vec::new();
             for _ in 0..200 {
-                let at = rng.below(5) as usize;
-                let id = open[at];
-                if waits.contains(&id) {
+                let session = rng.below(5) as usize;
+                let id = active_txns[session];
+                if blocked.contains(&id) {
                     continue;
                 }
-                let ends = rng.bernoulli(COMMIT_PROBABILITY_PPM);
+                let should_commit = rng.bernoulli(COMMIT_PROBABILITY_PPM);
                 let statement = random_statement(&mut rng);
-                let [expected, actual] = engines.each_mut().map(|engine| match ends {
+                let [expected, actual] = engines.each_mut().map(|engine| match should_commit {
                     true => engine.commit(id),
                     false => engine.execute(id, statement),
                 });
                 assert_eq!(format!("{expected:?}"), format!("{actual:?}"), "{level:?}");
                 if matches!(expected, StatementStatus::Blocked(_)) {
-                    waits.push(id);
+                    blocked.push(id);
                 }
-                resume_all(&mut engines, &mut waits);
-                if ends {
-                    open[at] = begin(&mut engines);
+                resume_all(&mut engines, &mut blocked);
+                if should_commit {
+                    active_txns[session] = begin(&mut engines);
                     collected += engines[1].collect_garbage();
                 }
                 assert_eq!(engines[0].rows(), engines[1].rows(), "{level:?}");

@@ -8,16 +8,18 @@ use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use shardlab_base::Rng;
 
-const KEYS: u64 = 200;
+const KEY_COUNT: u64 = 200;
 const ABORT_PROBABILITY_PPM: u32 = 200_000;
 
 fn model_read(
-    list: &[(Timestamp, Key, Option<Value>)],
-    at: Timestamp,
+    versions: &[(Timestamp, Key, Option<Value>)],
+    read_ts: Timestamp,
     filter: Filter,
 ) -> StatementStatus {
-    let seen = list.iter().filter(|(when, key, _)| *when <= at && filter.covers_key(*key));
-    let rows: BTreeMap<_, _> = seen.map(|(_, key, value)| (*key, *value)).collect();
+    let visible = versions
+        .iter()
+        .filter(|(commit_ts, key, _)| *commit_ts <= read_ts && filter.covers_key(*key));
+    let rows: BTreeMap<_, _> = visible.map(|(_, key, value)| (*key, *value)).collect();
     let rows = rows.into_iter().filter_map(|(key, value)| Some((key, value?)));
     StatementStatus::Done(StatementOutput::Rows(
         rows.filter(|(key, value)| filter.matches(*key, *value)).collect(),
@@ -29,17 +31,18 @@ fn historical_reads_match_model() {
     let (mut collected, mut too_old, mut compared) = (0, 0, 0);
     for seed in 0..12 {
         let mut rng = Rng::derive(seed, 20);
-        let rows = (0..KEYS as Key).filter(|key| key % 5 > 0).map(|key| (key, key));
+        let rows = (0..KEY_COUNT as Key).filter(|key| key % 5 > 0).map(|key| (key, key));
         let mut engine = Engine::new(rows.clone());
-        let mut list: Vec<_> = rows.map(|(key, value)| (engine.now(), key, Some(value))).collect();
+        let mut versions: Vec<_> =
+            rows.map(|(key, value)| (engine.now(), key, Some(value))).collect();
         let mut readers: Vec<(TransactionId, Timestamp)> = Vec::new();
         for step in 0..1_000 {
             if seed % 2 == 1 {
                 // A wall clock that jumps back and forth.
-                engine.observe(Timestamp::at_wall(step + rng.below(20)));
+                engine.observe(Timestamp::from_wall_micros(step + rng.below(20)));
             }
-            let (key, value) = (rng.below(KEYS) as Key, rng.below(50) as Value);
-            let exists = list.iter().rfind(|it| it.1 == key).is_some_and(|it| it.2.is_some());
+            let (key, value) = (rng.below(KEY_COUNT) as Key, rng.below(50) as Value);
+            let exists = versions.iter().rfind(|it| it.1 == key).is_some_and(|it| it.2.is_some());
             let (statement, new_value) = match exists {
                 false => (Statement::Insert(key, value), Some(value)),
                 true if seed > 3 && value < 10 => (Statement::Delete(Filter::Key(key)), None),
@@ -48,20 +51,20 @@ fn historical_reads_match_model() {
             let writer = engine.begin(IsolationLevel::RepeatableRead);
             assert_eq!(
                 engine.execute(writer, statement),
-                StatementStatus::Done(StatementOutput::Changed(1)),
+                StatementStatus::Done(StatementOutput::RowsAffected(1)),
                 "readers should not block the writer"
             );
             let filters = [
                 Filter::Key(key),
-                Filter::Range(key - 40, 2 * value as u32),
+                Filter::Range { first: key - 40, count: 2 * value as u32 },
                 Filter::Value(value),
                 Filter::All,
             ];
-            if let Some((id, at)) = readers.get(rng.below(4) as usize) {
+            if let Some((id, read_ts)) = readers.get(rng.below(4) as usize) {
                 let filter = filters[rng.below(4) as usize];
                 assert_eq!(
                     engine.execute(*id, Statement::Read(filter)),
-                    model_read(&list, *at, filter),
+                    model_read(&versions, *read_ts, filter),
                     "{seed} {step}"
                 );
                 compared += 1;
@@ -70,22 +73,23 @@ fn historical_reads_match_model() {
                 engine.abort(writer);
             } else {
                 engine.commit(writer);
-                assert!(list.last().is_some_and(|last| last.0 < engine.now()));
-                list.push((engine.now(), key, new_value));
+                assert!(versions.last().is_some_and(|last| last.0 < engine.now()));
+                versions.push((engine.now(), key, new_value));
             }
             match rng.below(8) {
                 0 => collected += engine.collect_garbage(),
                 1 | 2 if !readers.is_empty() => engine.abort(readers.remove(0).0),
                 3 | 4 => {
-                    let (at, ..) = list[list.len() - 1 - rng.below(12) as usize];
-                    match engine
-                        .begin_read_only(IsolationLevel::RepeatableRead, ReadOnlyMode::AsOf(at))
-                    {
-                        Ok(id) => readers.push((id, at)),
+                    let (read_ts, ..) = versions[versions.len() - 1 - rng.below(12) as usize];
+                    match engine.begin_read_only(
+                        IsolationLevel::RepeatableRead,
+                        ReadOnlyMode::AsOf(read_ts),
+                    ) {
+                        Ok(id) => readers.push((id, read_ts)),
                         Err(failure) => {
                             assert!(
-                                failure == TxnError::NoSnapshot
-                                    && readers.iter().all(|(_, held)| at < *held)
+                                failure == TxnError::SnapshotUnavailable
+                                    && readers.iter().all(|(_, active_ts)| read_ts < *active_ts)
                             );
                             too_old += 1;
                         }

@@ -14,23 +14,29 @@ const COMMIT_PROBABILITY_PPM: u32 = 400_000;
 
 #[test]
 fn deadlock_prevention_aborts_younger_transaction() {
-    for level in [IsolationLevel::LockedSerializable, IsolationLevel::ReadCommitted] {
+    for level in [IsolationLevel::LockingSerializable, IsolationLevel::ReadCommitted] {
         let outcomes =
-            |mode, steps| Schedule::run_with_policy(level, mode, steps).outcomes.join(" ");
-        let (old_asks, young_asks) = ("T2 update 1=12; T1 update 1=11; T2 commit", "T1 update 1=11; T2 update 1=12; T1 commit");
-        assert_eq!(outcomes(DeadlockPolicy::WoundWait, old_asks), "ok ok wounded");
-        assert_eq!(outcomes(DeadlockPolicy::WoundWait, young_asks), "ok blocked ok T2:ok");
-        assert_eq!(outcomes(DeadlockPolicy::WaitDie, old_asks), "ok blocked ok T1:ok");
-        assert_eq!(outcomes(DeadlockPolicy::WaitDie, young_asks), "ok died ok");
+            |policy, steps| Schedule::run_with_policy(level, policy, steps).outcomes.join(" ");
+        let (older_requests_lock, younger_requests_lock) = (
+            "T2 update 1=12; T1 update 1=11; T2 commit",
+            "T1 update 1=11; T2 update 1=12; T1 commit",
+        );
+        assert_eq!(outcomes(DeadlockPolicy::WoundWait, older_requests_lock), "ok ok wounded");
+        assert_eq!(
+            outcomes(DeadlockPolicy::WoundWait, younger_requests_lock),
+            "ok blocked ok T2:ok"
+        );
+        assert_eq!(outcomes(DeadlockPolicy::WaitDie, older_requests_lock), "ok blocked ok T1:ok");
+        assert_eq!(outcomes(DeadlockPolicy::WaitDie, younger_requests_lock), "ok died ok");
     }
 }
 
 #[test]
-fn a_retry_is_as_old_as_its_first_attempt() {
+fn retry_inherits_age_of_first_attempt() {
     let mut engine = Engine::new(ROWS);
     engine.set_deadlock_policy(DeadlockPolicy::WaitDie);
     let [first, other, retry] =
-        [IsolationLevel::LockedSerializable; 3].map(|level| engine.begin(level));
+        [IsolationLevel::LockingSerializable; 3].map(|level| engine.begin(level));
     engine.abort(first);
     engine.inherit_age(retry, first);
     let write = Statement::Update(Filter::Key(1), Assignment::By(1));
@@ -44,13 +50,28 @@ fn a_safe_snapshot_is_not_tracked_and_a_deferrable_reader_waits_for_one() {
     assert_eq!(run("T1 begin-read-only; T1 read *; T1 read 1").engine.tracked_reads(), 0);
     assert_eq!(run("T1 read *; T1 read 1").engine.tracked_reads(), 2);
     let outcomes = |steps| run(steps).outcomes[4..].join(" ");
-    assert_eq!(outcomes("T1 read *; T2 update 2+5; T2 commit; T3 begin-read-only; T3 read *; \
-             T1 update 1=0"), "1=10,2=25 unserializable");
-    assert_eq!(outcomes("T1 read *; T2 update 2+5; T2 commit; T3 begin-deferrable; T3 read *; \
-             T1 update 1=0; T1 commit"), "blocked ok ok T3:1=0,2=25");
+    assert_eq!(
+        outcomes(
+            "T1 read *; T2 update 2+5; T2 commit; T3 begin-read-only; T3 read *; \
+             T1 update 1=0"
+        ),
+        "1=10,2=25 unserializable"
+    );
+    assert_eq!(
+        outcomes(
+            "T1 read *; T2 update 2+5; T2 commit; T3 begin-deferrable; T3 read *; \
+             T1 update 1=0; T1 commit"
+        ),
+        "blocked ok ok T3:1=0,2=25"
+    );
     // The first snapshot turns out to be safe, and is kept.
-    assert_eq!(outcomes("T1 read 1; T2 update 2+5; T2 commit; T3 begin-deferrable; T3 read *; \
-             T1 update 1=0; T1 commit"), "blocked ok ok T3:1=10,2=25");
+    assert_eq!(
+        outcomes(
+            "T1 read 1; T2 update 2+5; T2 commit; T3 begin-deferrable; T3 read *; \
+             T1 update 1=0; T1 commit"
+        ),
+        "blocked ok ok T3:1=10,2=25"
+    );
 }
 
 #[derive(Default)]
@@ -59,59 +80,67 @@ struct TestClient {
     mode: Option<ReadOnlyMode>,
     statements: Vec<Statement>,
     history: TxnHistory,
-    waits: bool,
+    is_blocked: bool,
     ended: bool,
 }
 
 /// Runs and checks four random transactions. Returns the number of conflict reports.
-fn run(level: IsolationLevel, deadlocks: DeadlockPolicy, seed: u64) -> u32 {
+fn run(level: IsolationLevel, deadlock_policy: DeadlockPolicy, seed: u64) -> u32 {
     let (mut rng, mut engine) = (Rng::derive(seed, 21), Engine::new(ROWS));
-    engine.set_deadlock_policy(deadlocks);
+    engine.set_deadlock_policy(deadlock_policy);
     engine.enable_conflict_reports();
     let mut clients: [TestClient; 4] = Default::default();
-    let (mut committed, mut explained, mut times) = (Vec::new(), 0, Vec::new());
+    let (mut committed, mut report_count, mut timestamps) = (Vec::new(), 0, Vec::new());
     while clients.iter().any(|it| !it.ended) {
         assert!(
-            clients.iter().any(|it| !it.ended && !it.waits),
-            "{level:?} {deadlocks:?} {seed}: all clients are blocked"
+            clients.iter().any(|it| !it.ended && !it.is_blocked),
+            "{level:?} {deadlock_policy:?} {seed}: all clients are blocked"
         );
         let client = &mut clients[rng.below(4) as usize];
-        if client.ended || client.waits {
+        if client.ended || client.is_blocked {
             continue;
         }
         if seed % 2 == 1 {
-            engine.observe(Timestamp::at_wall(times.len() as u64 + rng.below(4)));
+            engine.observe(Timestamp::from_wall_micros(timestamps.len() as u64 + rng.below(4)));
         }
-        times.push(engine.now());
+        timestamps.push(engine.now());
         let id = *client.id.get_or_insert_with(|| {
             let modes = [
                 ReadOnlyMode::Now,
                 ReadOnlyMode::Deferrable,
-                ReadOnlyMode::AsOf(times[times.len() / 2]),
+                ReadOnlyMode::AsOf(timestamps[timestamps.len() / 2]),
             ];
             client.mode = modes.get(rng.below(9) as usize).copied();
             match client.mode {
-                Some(mode) => engine.begin_read_only(level, mode).expect("no version has been garbage-collected"),
+                Some(mode) => engine
+                    .begin_read_only(level, mode)
+                    .expect("no version has been garbage-collected"),
                 None => engine.begin(level),
             }
         });
         client.ended = !client.statements.is_empty() && rng.bernoulli(COMMIT_PROBABILITY_PPM);
-        let step = if client.ended {
+        let status = if client.ended {
             engine.commit(id)
         } else {
-            let any = random_statement(&mut rng);
-            let statement = client.mode.and(read_filter(any)).map_or(any, Statement::Read);
+            let candidate = random_statement(&mut rng);
+            let statement =
+                client.mode.and(read_filter(candidate)).map_or(candidate, Statement::Read);
             client.statements.push(statement);
             engine.execute(id, statement)
         };
-        let mut next = Some((id, step));
-        while let Some((id, step)) = next {
-            let at = |id| clients.iter().position(|it| it.id == Some(id)).expect("every transaction should have a client");
-            let index = at(id);
-            if let StatementStatus::Failed(failure) = step
-                && !matches!(failure, TxnError::Aborted | TxnError::Exists)
+        let mut next = Some((id, status));
+        while let Some((id, status)) = next {
+            let client_index = |id| {
+                clients
+                    .iter()
+                    .position(|it| it.id == Some(id))
+                    .expect("every transaction should have a client")
+            };
+            let index = client_index(id);
+            if let StatementStatus::Failed(failure) = status
+                && !matches!(failure, TxnError::Aborted | TxnError::DuplicateKey)
             {
-                assert!(failure != TxnError::Deadlock || deadlocks == DeadlockPolicy::Detect);
+                assert!(failure != TxnError::Deadlock || deadlock_policy == DeadlockPolicy::Detect);
                 assert!(
                     level != IsolationLevel::Serializable
                         || clients[index].mode != Some(ReadOnlyMode::Deferrable)
@@ -121,12 +150,14 @@ fn run(level: IsolationLevel, deadlocks: DeadlockPolicy, seed: u64) -> u32 {
                     .unwrap_or_else(|| panic!("{level:?} {seed}: {failure:?}"));
                 assert!(
                     report.other != id
-                        && clients[at(report.other)].statements.contains(&report.other_statement)
+                        && clients[client_index(report.other)]
+                            .statements
+                            .contains(&report.other_statement)
                 );
                 assert!(clients[index].statements.contains(&report.statement));
                 assert_eq!(report.cycle.len() > 1, failure == TxnError::Deadlock);
-                let both = [report.statement, report.other_statement];
-                let covering = both
+                let reported_statements = [report.statement, report.other_statement];
+                let covering = reported_statements
                     .iter()
                     .filter(|it| read_filter(**it).is_some_and(|it| it.covers_key(report.key)))
                     .count();
@@ -135,16 +166,16 @@ fn run(level: IsolationLevel, deadlocks: DeadlockPolicy, seed: u64) -> u32 {
                     covering == 2 || covering == 1 && level.survives_statement_error(),
                     "{level:?} {seed}: {report:?}"
                 );
-                explained += 1;
+                report_count += 1;
             }
             let client = &mut clients[index];
-            client.waits = matches!(step, StatementStatus::Blocked(_));
-            match step {
-                StatementStatus::Done(StatementOutput::Ended(true)) => {
+            client.is_blocked = matches!(status, StatementStatus::Blocked(_));
+            match status {
+                StatementStatus::Done(StatementOutput::Ended { committed: true }) => {
                     committed.push(client.history.clone());
                 }
-                StatementStatus::Done(answer) => {
-                    client.history.push((client.statements[client.statements.len() - 1], answer));
+                StatementStatus::Done(output) => {
+                    client.history.push((client.statements[client.statements.len() - 1], output));
                 }
                 StatementStatus::Blocked(_) | StatementStatus::Failed(_) => {}
             }
@@ -153,27 +184,30 @@ fn run(level: IsolationLevel, deadlocks: DeadlockPolicy, seed: u64) -> u32 {
     }
     assert!(
         has_serial_order(&mut committed, &mut Vec::new(), &engine.rows()),
-        "{level:?} {deadlocks:?} {seed}: {committed:?}"
+        "{level:?} {deadlock_policy:?} {seed}: {committed:?}"
     );
-    explained
+    report_count
 }
 
 #[test]
-fn every_option_keeps_serializability_and_every_abort_is_explained() {
+fn all_options_preserve_serializability_and_report_conflicts() {
     let runs = shardlab_test_scale::count(300, 1_500);
     for level in [
         IsolationLevel::Serializable,
-        IsolationLevel::LockedSerializable,
+        IsolationLevel::LockingSerializable,
         IsolationLevel::MySqlSerializable,
         IsolationLevel::SqlServerSerializable,
         IsolationLevel::Optimistic,
         IsolationLevel::CockroachSerializable,
     ] {
-        for deadlocks in
+        for deadlock_policy in
             [DeadlockPolicy::Detect, DeadlockPolicy::WoundWait, DeadlockPolicy::WaitDie]
         {
-            let explained: u32 = (0..runs).map(|seed| run(level, deadlocks, seed)).sum();
-            assert!(u64::from(explained) > runs / 30, "{level:?} {deadlocks:?}: {explained}");
+            let report_count: u32 = (0..runs).map(|seed| run(level, deadlock_policy, seed)).sum();
+            assert!(
+                u64::from(report_count) > runs / 30,
+                "{level:?} {deadlock_policy:?}: {report_count}"
+            );
         }
     }
 }

@@ -129,13 +129,28 @@ fn sql_server_matches_hermitage() {
     assert_schedules(&[
         ("g0", Uncommitted, G0, "ok blocked ok ok T2:ok 1=12,2=21 ok ok 1=12,2=22"),
         ("g1a", Uncommitted, G1A, "ok 1=101,2=20 ok 1=10,2=20 ok"),
-        ("g1a", Committed, "T1 update 1=101; T2 read *; T1 abort; T2 commit", "ok blocked ok T2:1=10,2=20 ok"),
+        (
+            "g1a",
+            Committed,
+            "T1 update 1=101; T2 read *; T1 abort; T2 commit",
+            "ok blocked ok T2:1=10,2=20 ok",
+        ),
         ("g1a", CommittedSnapshot, G1A, "ok 1=10,2=20 ok 1=10,2=20 ok"),
         ("g1b", Uncommitted, G1B, "ok 1=101,2=20 ok ok 1=11,2=20 ok"),
-        ("g1b", Committed, "T1 update 1=101; T2 read *; T1 update 1=11; T1 commit; T2 commit", "ok blocked ok ok T2:1=11,2=20 ok"),
+        (
+            "g1b",
+            Committed,
+            "T1 update 1=101; T2 read *; T1 update 1=11; T1 commit; T2 commit",
+            "ok blocked ok ok T2:1=11,2=20 ok",
+        ),
         ("g1b", CommittedSnapshot, G1B, "ok 1=10,2=20 ok ok 1=11,2=20 ok"),
         ("g1c", Uncommitted, G1C, "ok ok 2=22 1=11 ok ok"),
-        ("g1c", Committed, "T1 update 1=11; T2 update 2=22; T1 read 2; T2 read 1; T1 commit", "ok ok blocked deadlock T1:2=20 ok"),
+        (
+            "g1c",
+            Committed,
+            "T1 update 1=11; T2 update 2=22; T1 read 2; T2 read 1; T1 commit",
+            "ok ok blocked deadlock T1:2=20 ok",
+        ),
         ("g1c", CommittedSnapshot, G1C, "ok ok 2=20 1=10 ok ok"),
         ("otv", Uncommitted, OTV, "ok ok blocked ok T2:ok 1=12,2=19 ok 1=12,2=18 ok 1=12,2=18 ok"),
         (
@@ -145,12 +160,22 @@ fn sql_server_matches_hermitage() {
              T2 update 2=18; T2 commit; T3 commit",
             "ok ok blocked ok T2:ok blocked ok ok T3:1=12,2=18 ok",
         ),
-        ("otv", CommittedSnapshot, OTV, "ok ok blocked ok T2:ok 1=11,2=19 ok 1=11,2=19 ok 1=12,2=18 ok"),
+        (
+            "otv",
+            CommittedSnapshot,
+            OTV,
+            "ok ok blocked ok T2:ok 1=11,2=19 ok 1=11,2=19 ok 1=12,2=18 ok",
+        ),
         ("pmp", Committed, PMP, "none ok ok 3=30 ok"),
         ("pmp", CommittedSnapshot, PMP, "none ok ok 3=30 ok"),
         ("pmp", Repeatable, PMP, "none ok ok 3=30 ok"),
         ("pmp", Snapshot, PMP, "none ok ok none ok"),
-        ("pmp", Serializable, "T1 read value:30; T2 insert 3=30; T1 read multiple-of:3; T1 commit; T2 commit", "none blocked none ok T2:ok ok"),
+        (
+            "pmp",
+            Serializable,
+            "T1 read value:30; T2 insert 3=30; T1 read multiple-of:3; T1 commit; T2 commit",
+            "none blocked none ok T2:ok ok",
+        ),
         (
             "pmp-write",
             Committed,
@@ -158,15 +183,45 @@ fn sql_server_matches_hermitage() {
              T2 commit",
             "1=10,2=20 ok blocked ok T2:1=20,2=30 ok 2=30 ok",
         ),
-        ("pmp-write", CommittedSnapshot, "T1 update *+10; T2 read value:20; T2 delete value:20; T1 commit; T2 read *; \
-             T2 commit", "ok 2=20 blocked ok T2:ok 2=30 ok"),
-        ("pmp-write", Repeatable, "T2 read *; T1 update *+10; T2 delete value:20; T1 commit", "1=10,2=20 blocked deadlock T1:ok ok"),
-        ("pmp-write", Snapshot, "T1 update *+10; T2 read value:20; T2 delete value:20; T1 commit", "ok 2=20 blocked ok T2:conflict"),
-        ("pmp-write", Serializable, "T2 read value:20; T1 update *+10; T2 delete value:20; T1 commit", "2=20 blocked deadlock T1:ok ok"),
+        (
+            "pmp-write",
+            CommittedSnapshot,
+            "T1 update *+10; T2 read value:20; T2 delete value:20; T1 commit; T2 read *; \
+             T2 commit",
+            "ok 2=20 blocked ok T2:ok 2=30 ok",
+        ),
+        (
+            "pmp-write",
+            Repeatable,
+            "T2 read *; T1 update *+10; T2 delete value:20; T1 commit",
+            "1=10,2=20 blocked deadlock T1:ok ok",
+        ),
+        (
+            "pmp-write",
+            Snapshot,
+            "T1 update *+10; T2 read value:20; T2 delete value:20; T1 commit",
+            "ok 2=20 blocked ok T2:conflict",
+        ),
+        (
+            "pmp-write",
+            Serializable,
+            "T2 read value:20; T1 update *+10; T2 delete value:20; T1 commit",
+            "2=20 blocked deadlock T1:ok ok",
+        ),
         ("p4", Committed, P4, "1=10 1=10 ok blocked ok T2:ok ok"),
         ("p4", CommittedSnapshot, P4, "1=10 1=10 ok blocked ok T2:ok ok"),
-        ("p4", Repeatable, "T1 read 1; T2 read 1; T1 update 1=11; T2 update 1=11; T1 commit", "1=10 1=10 blocked deadlock T1:ok ok"),
-        ("p4", Snapshot, "T1 read 1; T2 read 1; T1 update 1=11; T2 update 1=11; T1 commit", "1=10 1=10 ok blocked ok T2:conflict"),
+        (
+            "p4",
+            Repeatable,
+            "T1 read 1; T2 read 1; T1 update 1=11; T2 update 1=11; T1 commit",
+            "1=10 1=10 blocked deadlock T1:ok ok",
+        ),
+        (
+            "p4",
+            Snapshot,
+            "T1 read 1; T2 read 1; T1 update 1=11; T2 update 1=11; T1 commit",
+            "1=10 1=10 ok blocked ok T2:conflict",
+        ),
         ("g-single", Committed, G_SINGLE, "1=10 1=10 2=20 ok ok ok 2=18 ok"),
         ("g-single", CommittedSnapshot, G_SINGLE, "1=10 1=10 2=20 ok ok ok 2=18 ok"),
         (
@@ -221,8 +276,13 @@ fn sql_server_matches_hermitage() {
         ("g2-item", Snapshot, G2_ITEM, "1=10,2=20 1=10,2=20 ok ok ok ok"),
         ("g2", Repeatable, G2, "none none ok ok ok ok 3=30,4=42"),
         ("g2", Snapshot, G2, "none none ok ok ok ok 3=30,4=42"),
-        ("g2", Serializable, "T1 read multiple-of:3; T2 read multiple-of:3; T1 insert 3=30; T2 insert 4=42; \
-             T1 commit", "none none blocked deadlock T1:ok ok"),
+        (
+            "g2",
+            Serializable,
+            "T1 read multiple-of:3; T2 read multiple-of:3; T1 insert 3=30; T2 insert 4=42; \
+             T1 commit",
+            "none none blocked deadlock T1:ok ok",
+        ),
         // Hermitage has T3 read 2 = 20, although 25 is already committed.
         (
             "g2-two-edges",
@@ -250,7 +310,12 @@ fn oracle_matches_hermitage() {
             "T1 update *+10; T2 read *; T2 delete value:20; T1 commit; T2 read *; T2 commit",
             "ok 1=10,2=20 blocked ok T2:ok 2=30 ok",
         ),
-        ("pmp-write", Serializable, "T1 update *+10; T2 delete value:20; T1 commit; T2 abort", "ok blocked ok T2:conflict ok"),
+        (
+            "pmp-write",
+            Serializable,
+            "T1 update *+10; T2 delete value:20; T1 commit; T2 abort",
+            "ok blocked ok T2:conflict ok",
+        ),
         ("p4", Committed, P4, "1=10 1=10 ok blocked ok T2:ok ok"),
         ("p4", Serializable, P4, "1=10 1=10 ok blocked ok T2:conflict rolled-back"),
         ("g-single", Committed, G_SINGLE, "1=10 1=10 2=20 ok ok ok 2=18 ok"),
@@ -323,10 +388,25 @@ fn foundationdb_matches_hermitage() {
         ("g1a", level, G1A, "ok 1=10,2=20 ok 1=10,2=20 ok"),
         ("g1b", level, G1B, "ok 1=10,2=20 ok ok 1=10,2=20 ok"),
         // Hermitage omits T2's outcome. The two cannot both commit.
-        ("g1c", level, "T1 update 1=11; T2 update 2=22; T1 read *; T2 read *; T1 commit; T2 commit", "ok ok 1=11,2=20 1=10,2=22 ok conflict"),
+        (
+            "g1c",
+            level,
+            "T1 update 1=11; T2 update 2=22; T1 read *; T2 read *; T1 commit; T2 commit",
+            "ok ok 1=11,2=20 1=10,2=22 ok conflict",
+        ),
         ("otv", level, OTV, "ok ok ok ok 1=11,2=19 ok 1=11,2=19 conflict 1=11,2=19 ok"),
-        ("pmp", level, "T1 read value:30; T2 insert 3=30; T2 commit; T1 read value:30; T1 commit", "none ok ok none ok"),
-        ("pmp-write", level, "T1 update *+10; T2 read *; T2 delete value:20; T1 commit; T2 read *; T2 commit", "ok 1=10,2=20 ok ok 1=10 conflict"),
+        (
+            "pmp",
+            level,
+            "T1 read value:30; T2 insert 3=30; T2 commit; T1 read value:30; T1 commit",
+            "none ok ok none ok",
+        ),
+        (
+            "pmp-write",
+            level,
+            "T1 update *+10; T2 read *; T2 delete value:20; T1 commit; T2 read *; T2 commit",
+            "ok 1=10,2=20 ok ok 1=10 conflict",
+        ),
         ("p4", level, P4, "1=10 1=10 ok ok ok conflict"),
         ("g-single", level, G_SINGLE, "1=10 1=10 2=20 ok ok ok 2=20 ok"),
         (
@@ -344,12 +424,18 @@ fn foundationdb_matches_hermitage() {
             "1=10 1=10,2=20 ok ok ok ok ok",
         ),
         ("g2-item", level, G2_ITEM, "1=10,2=20 1=10,2=20 ok ok ok conflict"),
-        ("g2", level, "T1 read multiple-of:3; T2 read multiple-of:3; T1 insert 3=30; T2 insert 4=42; \
-             T1 commit; T2 commit", "none none ok ok ok conflict"),
+        (
+            "g2",
+            level,
+            "T1 read multiple-of:3; T2 read multiple-of:3; T1 insert 3=30; T2 insert 4=42; \
+             T1 commit; T2 commit",
+            "none none ok ok ok conflict",
+        ),
     ]);
 }
 
-const PMP_WRITE: &str = "T1 update *+10; T2 delete value:20; T1 commit; T2 read value:20; T2 commit";
+const PMP_WRITE: &str =
+    "T1 update *+10; T2 delete value:20; T1 commit; T2 read value:20; T2 commit";
 
 #[test]
 fn cockroachdb_matches_hermitage() {
@@ -416,11 +502,26 @@ fn yugabytedb_matches_hermitage() {
 fn yugabytedb_serializable_fails_on_conflict() {
     let level = IsolationLevel::YugabyteSerializable;
     assert_schedules(&[
-        ("g0", level, "T1 update 1=11; T2 update 1=12; T1 update 2=21; T1 commit; T2 commit", "ok locked ok ok rolled-back"),
-        ("g1a", level, "T1 update 1=101; T2 read 1; T1 abort; T2 commit", "ok locked ok rolled-back"),
+        (
+            "g0",
+            level,
+            "T1 update 1=11; T2 update 1=12; T1 update 2=21; T1 commit; T2 commit",
+            "ok locked ok ok rolled-back",
+        ),
+        (
+            "g1a",
+            level,
+            "T1 update 1=101; T2 read 1; T1 abort; T2 commit",
+            "ok locked ok rolled-back",
+        ),
         ("p4", level, P4, "1=10 1=10 locked ok rolled-back ok"),
         ("g2-item", level, G2_ITEM, "1=10,2=20 1=10,2=20 locked ok rolled-back ok"),
         ("g2", level, G2, "none none locked ok rolled-back ok 4=42"),
-        ("duplicate-key", level, "T1 insert 1=5; T1 read 1; T1 commit", "duplicate-key aborted rolled-back"),
+        (
+            "duplicate-key",
+            level,
+            "T1 insert 1=5; T1 read 1; T1 commit",
+            "duplicate-key aborted rolled-back",
+        ),
     ]);
 }

@@ -33,7 +33,11 @@ fn savepoints_work_as_in_postgresql() {
              T1 rollback-to 1; T1 read 1",
             "ok ok ok ok ok 1=10",
         ),
-        ("ROLLBACK TO drops later savepoints", "T1 savepoint 1; T1 savepoint 2; T1 rollback-to 1; T1 rollback-to 2", "ok ok ok no-savepoint"),
+        (
+            "ROLLBACK TO drops later savepoints",
+            "T1 savepoint 1; T1 savepoint 2; T1 rollback-to 1; T1 rollback-to 2",
+            "ok ok ok no-savepoint",
+        ),
         (
             "RELEASE keeps the writes",
             "T1 savepoint 1; T1 update 1=11; T1 release 1; T1 read 1; T1 rollback-to 1; \
@@ -84,19 +88,19 @@ enum Op {
     Savepoint(SavepointOp),
 }
 
-fn act(engine: &mut Engine, id: TransactionId, op: Op) -> StatementStatus {
+fn execute_op(engine: &mut Engine, id: TransactionId, op: Op) -> StatementStatus {
     match op {
         Op::Statement(statement) => engine.execute(id, statement),
-        Op::Savepoint(point) => engine.savepoint(id, point),
+        Op::Savepoint(savepoint_op) => engine.savepoint(id, savepoint_op),
     }
 }
 
 fn random_op(rng: &mut Rng) -> Op {
-    let label = rng.below(2) as u32;
+    let name = rng.below(2) as u32;
     match rng.below(9) {
-        0 | 1 => Op::Savepoint(SavepointOp::Set(label)),
-        2 | 3 => Op::Savepoint(SavepointOp::RollbackTo(label)),
-        4 => Op::Savepoint(SavepointOp::Release(label)),
+        0 | 1 => Op::Savepoint(SavepointOp::Set(name)),
+        2 | 3 => Op::Savepoint(SavepointOp::RollbackTo(name)),
+        4 => Op::Savepoint(SavepointOp::Release(name)),
         _ => Op::Statement(random_statement(rng)),
     }
 }
@@ -110,10 +114,10 @@ fn has_serial_order(
     rows: &[(i64, i64)],
 ) -> bool {
     let mut engine = Engine::new(ROWS);
-    for at in prefix.iter() {
+    for index in prefix.iter() {
         let id = engine.begin(IsolationLevel::ReadCommitted);
-        for (op, answer) in &histories[*at] {
-            if act(&mut engine, id, *op) != StatementStatus::Done(answer.clone()) {
+        for (op, output) in &histories[*index] {
+            if execute_op(&mut engine, id, *op) != StatementStatus::Done(output.clone()) {
                 return false;
             }
         }
@@ -122,11 +126,11 @@ fn has_serial_order(
     if prefix.len() == histories.len() {
         return engine.rows() == rows;
     }
-    (0..histories.len()).any(|at| {
-        if prefix.contains(&at) {
+    (0..histories.len()).any(|index| {
+        if prefix.contains(&index) {
             return false;
         }
-        prefix.push(at);
+        prefix.push(index);
         let found = has_serial_order(histories, prefix, rows);
         prefix.pop();
         found
@@ -139,43 +143,48 @@ fn random_run(level: IsolationLevel, rng: &mut Rng) -> (bool, u32) {
     let mut engine = Engine::new(ROWS);
     let txns: Vec<TransactionId> = (0..3).map(|_| engine.begin(level)).collect();
     let (mut histories, mut remaining): (Vec<TxnHistory>, _) = (alloc::vec![Vec::new(); 3], [7; 3]);
-    let (mut waits, mut committed, mut rollbacks): ([Option<Op>; 3], _, _) =
+    let (mut blocked_ops, mut committed, mut rollbacks): ([Option<Op>; 3], _, _) =
         ([None; 3], Vec::new(), 0);
     loop {
         let runnable: Vec<usize> =
-            (0..3).filter(|at| remaining[*at] > 0 && waits[*at].is_none()).collect();
-        let Some(at) = runnable.get(rng.below(runnable.len().max(1) as u64) as usize).copied()
+            (0..3).filter(|index| remaining[*index] > 0 && blocked_ops[*index].is_none()).collect();
+        let Some(index) = runnable.get(rng.below(runnable.len().max(1) as u64) as usize).copied()
         else {
             break;
         };
-        remaining[at] -= 1;
-        if remaining[at] == 0 {
-            if engine.commit(txns[at]) == StatementStatus::Done(StatementOutput::Ended(true)) {
-                committed.push(at);
+        remaining[index] -= 1;
+        if remaining[index] == 0 {
+            if engine.commit(txns[index])
+                == StatementStatus::Done(StatementOutput::Ended { committed: true })
+            {
+                committed.push(index);
             }
         } else {
             let op = random_op(rng);
-            match act(&mut engine, txns[at], op) {
-                StatementStatus::Done(answer) => {
+            match execute_op(&mut engine, txns[index], op) {
+                StatementStatus::Done(output) => {
                     rollbacks += u32::from(matches!(op, Op::Savepoint(SavepointOp::RollbackTo(_))));
-                    histories[at].push((op, answer));
+                    histories[index].push((op, output));
                 }
-                StatementStatus::Blocked(_) => waits[at] = Some(op),
+                StatementStatus::Blocked(_) => blocked_ops[index] = Some(op),
                 StatementStatus::Failed(_) => {}
             }
         }
-        while let Some((id, step)) = engine.resume_next() {
-            let at = txns.iter().position(|known| *known == id).expect("the resumed transaction should belong to this run");
-            match (step, waits[at].take()) {
-                (StatementStatus::Done(answer), Some(op)) => histories[at].push((op, answer)),
-                (StatementStatus::Blocked(_), op) => waits[at] = op,
+        while let Some((id, status)) = engine.resume_next() {
+            let index = txns
+                .iter()
+                .position(|txn| *txn == id)
+                .expect("the resumed transaction should belong to this run");
+            match (status, blocked_ops[index].take()) {
+                (StatementStatus::Done(output), Some(op)) => histories[index].push((op, output)),
+                (StatementStatus::Blocked(_), op) => blocked_ops[index] = op,
                 _ => {}
             }
         }
     }
-    assert!(waits.iter().all(Option::is_none), "{level:?}: a statement is still blocked");
+    assert!(blocked_ops.iter().all(Option::is_none), "{level:?}: a statement is still blocked");
     let histories: Vec<TxnHistory> =
-        committed.into_iter().map(|at| core::mem::take(&mut histories[at])).collect();
+        committed.into_iter().map(|index| core::mem::take(&mut histories[index])).collect();
     (has_serial_order(&histories, &mut Vec::new(), &engine.rows()), rollbacks)
 }
 
@@ -184,7 +193,7 @@ fn partial_rollbacks_preserve_serializability() {
     for level in LEVELS.into_iter().chain([
         IsolationLevel::Optimistic,
         IsolationLevel::CockroachSerializable,
-        IsolationLevel::LockedSerializable,
+        IsolationLevel::LockingSerializable,
     ]) {
         let mut rng = Rng::derive(15, 50);
         let (mut non_serializable, mut total_rollbacks) = (0, 0);

@@ -24,7 +24,7 @@ pub(super) struct AuditChecker {
     transfers: BTreeMap<u32, Vec<(usize, u64)>>,
     /// By auditor.
     min_writes_at_start: BTreeMap<u32, Vec<u64>>,
-    last: Option<Rc<AuditResult>>,
+    previous_audit: Option<Rc<AuditResult>>,
     /// Coverage: audits that ended after some transfer began. `audits_after_commit` counts those
     /// that began after one committed.
     pub(super) audits_after_begin: u64,
@@ -48,10 +48,11 @@ impl AuditChecker {
                     .insert(client, indexes.map(|index| (index, self.min_writes[index])).collect());
             }
             BankEventKind::Completed(TransferOutcome::Committed, _) => {
-                for &(index, before) in self.transfers.get(&client).into_iter().flatten() {
+                for &(index, writes_at_start) in self.transfers.get(&client).into_iter().flatten() {
                     self.acked_commits[index] += 1;
-                    self.min_writes[index] =
-                        self.min_writes[index].max(before + 1).max(self.acked_commits[index]);
+                    self.min_writes[index] = self.min_writes[index]
+                        .max(writes_at_start + 1)
+                        .max(self.acked_commits[index]);
                 }
             }
             BankEventKind::AuditStarted => {
@@ -72,10 +73,11 @@ impl AuditChecker {
         audit: &Rc<AuditResult>,
         total: i64,
     ) -> bool {
-        let before = (self.fractured.is_some(), self.stale.is_some());
+        let violations_before = (self.fractured.is_some(), self.stale.is_some());
         let (name, sum) = (audit_name(event.txn), audit.sum());
         if sum != total {
-            self.fractured.get_or_insert((seq, format!("{name} read a total of {sum} instead of {total}")));
+            self.fractured
+                .get_or_insert((seq, format!("{name} read a total of {sum} instead of {total}")));
         }
         let is_ahead = |one: &AuditResult, other: &AuditResult| {
             one.subtotals
@@ -83,8 +85,8 @@ impl AuditChecker {
                 .zip(&other.subtotals)
                 .any(|(one, other)| one.write_count > other.write_count)
         };
-        let last = self.last.replace(audit.clone());
-        if last.is_some_and(|last| is_ahead(&last, audit) && is_ahead(audit, &last)) {
+        let previous_audit = self.previous_audit.replace(audit.clone());
+        if previous_audit.is_some_and(|last| is_ahead(&last, audit) && is_ahead(audit, &last)) {
             let description =
                 format!("{name} and the previous audit saw transfers in different orders");
             self.fractured.get_or_insert((seq, description));
@@ -95,7 +97,7 @@ impl AuditChecker {
             .subtotals
             .iter()
             .zip(&min_writes_at_start)
-            .any(|(subtotal, floor)| subtotal.write_count < *floor)
+            .any(|(subtotal, lower_bound)| subtotal.write_count < *lower_bound)
         {
             let description =
                 format!("{name} missed a transfer that committed before the audit began");
@@ -105,7 +107,8 @@ impl AuditChecker {
             *min_writes = subtotal.write_count.max(*min_writes);
         }
         self.audits_after_begin += u64::from(!self.transfers.is_empty());
-        self.audits_after_commit += u64::from(min_writes_at_start.iter().any(|floor| *floor > 0));
-        before != (self.fractured.is_some(), self.stale.is_some())
+        self.audits_after_commit +=
+            u64::from(min_writes_at_start.iter().any(|lower_bound| *lower_bound > 0));
+        violations_before != (self.fractured.is_some(), self.stale.is_some())
     }
 }

@@ -59,19 +59,20 @@ impl Clients {
                 BankEventKind::AuditFailed,
                 ctx,
             );
-        } else if ctx.now < self.config.until {
+        } else if ctx.now < self.config.workload_end {
             self.begin_audit(auditor_id, ctx);
         }
     }
 
     fn begin_audit(&mut self, auditor_id: u32, ctx: Ctx<'_, '_>) {
-        let last = self.auditors.get(&auditor_id).map_or(self.first_attempt, |it| it.attempt);
-        let audit = AttemptId { client: auditor_id, attempt: last.wrapping_add(1) };
+        let last_attempt =
+            self.auditors.get(&auditor_id).map_or(self.first_attempt, |it| it.attempt);
+        let audit = AttemptId { client: auditor_id, attempt: last_attempt.wrapping_add(1) };
         let auditor =
             Auditor { attempt: audit.attempt, started_at: Some(ctx.now), shard_reads: Vec::new() };
         self.auditors.insert(auditor_id, auditor);
         ctx.trace(BankEvent::without_cost(audit, BankEventKind::AuditStarted));
-        ctx.set_timer(Timer::Audit(auditor_id), self.config.deadline);
+        ctx.set_timer(Timer::Audit { auditor_id }, self.config.attempt_timeout);
         let (read_ts, uncertainty_limit) =
             match (self.config.settings.clock, self.config.timestamp_source) {
                 (TimestampSource::Oracle, Some(to)) => {
@@ -83,10 +84,13 @@ impl Clients {
                 }
                 (TimestampSource::Oracle, None) => (LATEST, 0),
                 // This clock may lag by `max_offset` while the writer's leads by `max_offset`.
-                (TimestampSource::Hybrid(bound), _) => {
-                    (timestamp_at(ctx.wall), timestamp_at(ctx.wall + bound + bound + Duration(1)))
+                (TimestampSource::Hybrid(max_offset), _) => (
+                    timestamp_at(ctx.wall),
+                    timestamp_at(ctx.wall + max_offset + max_offset + Duration(1)),
+                ),
+                (TimestampSource::CommitWait(max_offset), _) => {
+                    (timestamp_at(ctx.wall + max_offset), 0)
                 }
-                (TimestampSource::CommitWait(bound), _) => (timestamp_at(ctx.wall + bound), 0),
             };
         self.send_audit_reads(audit, &[read_ts], uncertainty_limit, ctx);
     }
@@ -143,7 +147,8 @@ impl Clients {
         {
             *reply = Some(subtotal);
         }
-        let subtotals: Option<Vec<Subtotal>> = auditor.shard_reads.iter().map(|(_, reply)| *reply).collect();
+        let subtotals: Option<Vec<Subtotal>> =
+            auditor.shard_reads.iter().map(|(_, reply)| *reply).collect();
         let (Some(subtotals), Some(started_at)) = (subtotals, auditor.started_at) else { return };
         match subtotals.iter().map(|subtotal| subtotal.uncertain_ts).max() {
             None => {}
@@ -162,7 +167,7 @@ impl Clients {
         let Some(auditor) = self.active_auditor(audit) else { return };
         auditor.started_at = None;
         ctx.trace(BankEvent::without_cost(audit, kind));
-        ctx.cancel_timer(Timer::Audit(audit.client));
+        ctx.cancel_timer(Timer::Audit { auditor_id: audit.client });
         if audit.client < self.config.auditors {
             Self::schedule_next_audit(audit.client, ctx);
         }
@@ -170,6 +175,6 @@ impl Clients {
 
     pub(super) fn schedule_next_audit(auditor_id: u32, ctx: Ctx<'_, '_>) {
         let pause = Duration(ctx.rng.between(AUDIT_INTERVAL_MICROS.0, AUDIT_INTERVAL_MICROS.1));
-        ctx.set_timer(Timer::Audit(auditor_id), pause);
+        ctx.set_timer(Timer::Audit { auditor_id }, pause);
     }
 }

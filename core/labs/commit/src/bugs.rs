@@ -7,12 +7,12 @@ pub enum Bug {
     CommitUnlogged,
     ForgetCommit,
     UnlockAtPrepare,
-    Amnesia,
+    SkipCoordinatorRecovery,
     PrimaryLast,
-    UndoTwice,
-    WallStamps,
+    CompensateTwice,
+    WallClockTimestamps,
     NoCommitWait,
-    MoveLocked,
+    MigrateLockedAccount,
 }
 
 /// Each bug with its scenario keyword and description.
@@ -39,7 +39,7 @@ pub const BUGS: &[(Bug, &str, &str)] = &[
         "a shard releases its locks when it votes instead of when it receives the decision",
     ),
     (
-        Bug::Amnesia,
+        Bug::SkipCoordinatorRecovery,
         "skip-coordinator-recovery",
         "a restarted coordinator does not recover unfinished transfers from its log",
     ),
@@ -48,9 +48,13 @@ pub const BUGS: &[(Bug, &str, &str)] = &[
         "primary-last",
         "the secondaries commit before the primary, whose record is the commit point",
     ),
-    (Bug::UndoTwice, "compensate-twice", "saga compensation is not idempotent, so a duplicate request undoes a step twice"),
     (
-        Bug::WallStamps,
+        Bug::CompensateTwice,
+        "compensate-twice",
+        "saga compensation is not idempotent, so a duplicate request undoes a step twice",
+    ),
+    (
+        Bug::WallClockTimestamps,
         "wall-clock-timestamps",
         "commit timestamps come from the wall clock alone, which can jump backward",
     ),
@@ -59,5 +63,9 @@ pub const BUGS: &[(Bug, &str, &str)] = &[
         "no-commit-wait",
         "a commit is announced before its timestamp is guaranteed to be in the past",
     ),
-    (Bug::MoveLocked, "move-locked", "an account migrates to another shard while it is locked"),
+    (
+        Bug::MigrateLockedAccount,
+        "move-locked",
+        "an account migrates to another shard while it is locked",
+    ),
 ];

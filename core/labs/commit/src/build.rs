@@ -38,13 +38,13 @@ impl Spec {
         first_replicas: &[NodeId],
         builder: &mut Builder<'_, Process>,
     ) -> Vec<Vec<NodeId>> {
-        let (mut groups, mut number) = (Vec::new(), self.shards);
+        let (mut groups, mut node_number) = (Vec::new(), self.shards);
         for (index, first) in (0..).zip(first_replicas).filter(|_| self.replicas > 1) {
             let role = if index < self.shards { Role::Storage } else { Role::Controller };
             let mut group = Vec::from([*first]);
             for _ in 1..self.replicas {
-                number += 1;
-                group.push(builder.register_node(&format!("n{number}"), role));
+                node_number += 1;
+                group.push(builder.register_node(&format!("n{node_number}"), role));
             }
             groups.push(group);
         }
@@ -52,11 +52,14 @@ impl Spec {
     }
 
     /// Initial balances of the node at `index`. Shards have the lowest indexes.
-    fn initial_state(&self, index: u32, stock: i64) -> DurableState {
+    fn initial_state(&self, index: u32, initial_shared_balance: i64) -> DurableState {
         let shards = i64::from(self.shards);
-        let share = match self.protocol.has_shares() {
-            true => Some(stock / shards + i64::from(i64::from(index) < stock % shards)),
-            false => (index == 0).then_some(stock),
+        let share = match self.protocol.has_shared_account() {
+            true => Some(
+                initial_shared_balance / shards
+                    + i64::from(i64::from(index) < initial_shared_balance % shards),
+            ),
+            false => (index == 0).then_some(initial_shared_balance),
         };
         let accounts = (1..self.accounts).filter(|account| account % self.shards == index);
         let accounts = accounts.map(|account| (account, self.balance));
@@ -72,12 +75,13 @@ impl Spec {
         settings: &Rc<BankSettings>,
         builder: &mut Builder<'_, Process>,
     ) {
-        let others = (0..).zip(&settings.groups);
-        let others = others.flat_map(|(index, it)| it[1..].iter().map(move |node| (index, node)));
-        for (index, node) in (0..).zip(first_replicas).chain(others) {
-            let state = self.initial_state(index, settings.stock);
+        let other_replicas = (0..).zip(&settings.groups);
+        let other_replicas = other_replicas
+            .flat_map(|(index, group)| group[1..].iter().map(move |node| (index, node)));
+        for (index, node) in (0..).zip(first_replicas).chain(other_replicas) {
+            let state = self.initial_state(index, settings.initial_shared_balance);
             if self.replicas > 1 {
-                builder.install(*node, ProcessConfig::Member(settings.clone(), Rc::new(state)));
+                builder.install(*node, ProcessConfig::Replica(settings.clone(), Rc::new(state)));
                 builder.preload(*node, |disk| disk.log = Some(Box::default()));
             } else {
                 builder.install(*node, ProcessConfig::Node(settings.clone()));
@@ -120,8 +124,8 @@ impl Capabilities for Spec {
     }
 
     /// A single bank with only scripted transfers is a demonstration, not a benchmark.
-    fn shows_metrics_first(&self, is_alone: bool) -> bool {
-        self.clients > 0 || !is_alone
+    fn shows_metrics_first(&self, is_only_cluster: bool) -> bool {
+        self.clients > 0 || !is_only_cluster
     }
 
     fn reports_client_metric(&self, keyword: &str) -> bool {
@@ -175,9 +179,9 @@ impl Setup for Spec {
     }
 
     fn unsupported_command(&self, command: &BankCommand) -> Option<String> {
-        let last = match command {
+        let highest_account = match command {
             BankCommand::Pay(legs)
-                if self.protocol.has_shares()
+                if self.protocol.has_shared_account()
                     && !matches!(**legs, [from, _] if from.account == SHARED_ACCOUNT) =>
             {
                 return Some(String::from(
@@ -186,18 +190,19 @@ impl Setup for Spec {
                 ));
             }
             BankCommand::Pay(legs) => legs.iter().map(|leg| leg.account + 1).max()?,
-            BankCommand::Relocate(..) if self.protocol != Protocol::TwoPhase => {
+            BankCommand::Relocate { .. } if self.protocol != Protocol::TwoPhase => {
                 return Some(String::from(MIGRATION_UNSUPPORTED));
             }
-            BankCommand::Relocate(_, to) if u32::from(*to) >= self.shards => {
+            BankCommand::Relocate { shard_index: to, .. } if u32::from(*to) >= self.shards => {
                 return Some(format!("expected a shard from n1 to n{}", self.shards));
             }
-            BankCommand::Relocate(account, _) => account + 1,
-            BankCommand::Resolve(_) | BankCommand::Audit => return None,
+            BankCommand::Relocate { account, .. } => account + 1,
+            BankCommand::Resolve { .. } | BankCommand::Audit => return None,
         };
         let account_count = pluralize(self.accounts as usize, "account");
-        (last > self.accounts)
-            .then(|| format!("account {last} does not exist; the bank has {account_count}"))
+        (highest_account > self.accounts).then(|| {
+            format!("account {highest_account} does not exist; the bank has {account_count}")
+        })
     }
 
     fn record_fault(
@@ -238,29 +243,30 @@ impl Setup for Spec {
     }
 
     fn leader_term(process: &Process) -> Option<u32> {
-        let Process::Member(member) = process else { return None };
+        let Process::Replica(member) = process else { return None };
         member.leader.as_ref().map(|_| 1)
     }
 
     fn build(&self, builder: &mut Builder<'_, Process>) -> EntryNode {
-        let (timeout, deadline) = builder.cluster().common.timeout;
+        let (timeout, attempt_timeout) = builder.cluster().common.timeout;
         let bugs = builder.bugs().collect::<Vec<Bug>>();
-        let shards: Vec<NodeId> =
-            (1..=self.shards).map(|number| builder.register_node(&format!("n{number}"), Role::Storage)).collect();
-        let mut others = Vec::new();
+        let shards: Vec<NodeId> = (1..=self.shards)
+            .map(|number| builder.register_node(&format!("n{number}"), Role::Storage))
+            .collect();
+        let mut control_nodes = Vec::new();
         let mut register_if = |is_needed: bool, name: &str, builder: &mut Builder<'_, Process>| {
             is_needed.then(|| {
                 let node = builder.register_node(name, Role::Controller);
-                others.push(node);
+                control_nodes.push(node);
                 node
             })
         };
         let coordinator = register_if(self.has_coordinator(), "coordinator", builder);
         let oracle = register_if(self.has_oracle(), "oracle", builder);
-        let first_replicas: Vec<NodeId> = shards.iter().chain(&others).copied().collect();
+        let first_replicas: Vec<NodeId> = shards.iter().chain(&control_nodes).copied().collect();
         let groups = self.register_replicas(&first_replicas, builder);
-        let stock = self.stock.unwrap_or(self.balance);
-        let clients = builder.register_node("c", Role::Client);
+        let initial_shared_balance = self.initial_shared_balance.unwrap_or(self.balance);
+        let client_node = builder.register_node("c", Role::Client);
         let settings = Rc::new(BankSettings {
             protocol: self.protocol,
             shards: shards.as_slice().into(),
@@ -268,27 +274,28 @@ impl Setup for Spec {
             clock: self.clock,
             locking: self.locking,
             groups,
-            clients,
-            stock,
-            total: i64::from(self.accounts - 1) * self.balance + stock,
+            client_node,
+            initial_shared_balance,
+            total: i64::from(self.accounts - 1) * self.balance + initial_shared_balance,
             timeout,
             bugs: bugs.into(),
         });
         self.install(&first_replicas, &settings, builder);
         let config = clients::ClientsConfig {
             settings,
-            coordinator: coordinator.or(self.client_coordinates.then_some(clients)),
+            coordinator: coordinator.or(self.client_coordinates.then_some(client_node)),
             clients: self.clients,
-            movers: self.movers,
+            migration_clients: self.migration_clients,
             auditors: self.auditors,
-            timestamp_source: oracle.or(coordinator).filter(|_| self.snapshots),
-            debit_shared_account: self.stock.is_some() || self.protocol.has_shares(),
+            timestamp_source: oracle.or(coordinator).filter(|_| self.snapshot_reads),
+            debit_shared_account: self.initial_shared_balance.is_some()
+                || self.protocol.has_shared_account(),
             accounts: self.accounts,
             shards_per_txn: self.shards_per_txn,
-            deadline,
-            until: self.until,
+            attempt_timeout,
+            workload_end: self.workload_end,
         };
-        builder.install(clients, ProcessConfig::Clients(Rc::new(config)));
+        builder.install(client_node, ProcessConfig::Clients(Rc::new(config)));
         EntryNode(coordinator.unwrap_or(shards[0]))
     }
 

@@ -16,7 +16,7 @@ use shardlab_base::NodeId;
 impl BankNode {
     /// Debited shards whose read result has not arrived.
     fn missing_reads(&self, transfer: &Transfer) -> Vec<NodeId> {
-        let mut shards = self.settings.payers(&transfer.legs);
+        let mut shards = self.settings.debited_shards(&transfer.legs);
         let results = self.read_results.get(&transfer.txn);
         shards.retain(|shard| results.is_none_or(|results| !results.contains_key(shard)));
         shards
@@ -28,7 +28,7 @@ impl BankNode {
         if self
             .read_results
             .get(&transfer.txn)
-            .is_some_and(|results| results.values().any(|it| !it))
+            .is_some_and(|results| results.values().any(|has_funds| !has_funds))
         {
             return Some(false);
         }
@@ -40,7 +40,11 @@ impl BankNode {
         let txn = sequenced.transfer.txn;
         if let Some(outcome) = self.state.outcomes.get(&txn).copied() {
             ctx.fence();
-            return self.send(sequenced.sequencer, Message::Ack(txn, outcome.is_some()), ctx);
+            return self.send(
+                sequenced.sequencer,
+                Message::Ack { txn, committed: outcome.is_some() },
+                ctx,
+            );
         }
         if sequenced.sequence <= self.state.max_timestamp {
             self.request_missing_reads(txn, ctx);
@@ -84,9 +88,9 @@ impl BankNode {
 
     /// Stays silent if this shard has not executed the read yet.
     pub(super) fn resend_read_result(&mut self, from: NodeId, txn: AttemptId, ctx: Ctx<'_, '_>) {
-        let ended = self.state.outcomes.get(&txn).map(Option::is_some);
-        if let Some(has_funds) = ended.or(self.state.prepared.get(&txn).map(|_| true)) {
-            self.send(from, Message::ReadResult(txn, has_funds), ctx);
+        let committed = self.state.outcomes.get(&txn).map(Option::is_some);
+        if let Some(has_funds) = committed.or(self.state.prepared.get(&txn).map(|_| true)) {
+            self.send(from, Message::ReadResult { txn, has_funds }, ctx);
         }
     }
 
@@ -97,7 +101,7 @@ impl BankNode {
         while let Some(next) = self.reorder_buffer.remove(&self.state.max_timestamp) {
             self.log_unforced(WalRecord::Queued(next), ctx);
         }
-        let (mut reserved_accounts, mut events, mut ended) = (Vec::new(), Vec::new(), Vec::new());
+        let (mut reserved_accounts, mut events, mut acks) = (Vec::new(), Vec::new(), Vec::new());
         let (settings, this_node) = (self.settings.clone(), ctx.id);
         for sequenced in self.state.queue.clone() {
             let accounts = sequenced.transfer.legs.iter().map(|leg| leg.account);
@@ -105,14 +109,17 @@ impl BankNode {
             let is_blocked = accounts.clone().any(|account| reserved_accounts.contains(&account));
             if !is_blocked && let Some(commit) = self.execute(&sequenced, &mut events, ctx) {
                 self.read_results.remove(&sequenced.transfer.txn);
-                ended.push((sequenced.sequencer, Message::Ack(sequenced.transfer.txn, commit)));
+                acks.push((
+                    sequenced.sequencer,
+                    Message::Ack { txn: sequenced.transfer.txn, committed: commit },
+                ));
             } else {
                 reserved_accounts.extend(accounts);
             }
         }
         self.end_batch(ctx);
-        for (sequencer, done) in ended {
-            self.send(sequencer, done, ctx);
+        for (sequencer, ack) in acks {
+            self.send(sequencer, ack, ctx);
         }
         for (txn, kind) in events {
             self.emit(txn, kind, ctx);
@@ -129,7 +136,8 @@ impl BankNode {
         let (txn, this_node) = (sequenced.transfer.txn, ctx.id);
         if !self.state.prepared.contains_key(&txn) {
             let participants = self.split_by_shard(&sequenced.transfer, None, 0);
-            let branch = participants.into_iter().find(|participant| participant.shard == this_node)?.branch;
+            let branch =
+                participants.into_iter().find(|participant| participant.shard == this_node)?.branch;
             let has_funds = match self.rejection_reason(&branch) {
                 Some(TransferOutcome::Conflict) => return None,
                 reason => reason.is_none(),
@@ -141,11 +149,11 @@ impl BankNode {
                     .filter(|it| **it != this_node)
                     .chain([&sequenced.sequencer])
                 {
-                    self.send(*to, Message::ReadResult(txn, has_funds), ctx);
+                    self.send(*to, Message::ReadResult { txn, has_funds }, ctx);
                 }
             }
             if !has_funds {
-                self.log_unforced(WalRecord::Aborted(txn, true), ctx);
+                self.log_unforced(WalRecord::Aborted { txn, keep_outcome: true }, ctx);
                 events.push((txn, BankEventKind::Rejected(TransferOutcome::InsufficientFunds)));
                 return Some(false);
             }

@@ -24,7 +24,8 @@ impl Clients {
         let Some(node) = &mut self.local_coordinator else { return };
         let input = match input.clone() {
             Input::Message {
-                message: Message::Timestamp(_, _, TimestampPurpose::Read), ..
+                message: Message::Timestamp { purpose: TimestampPurpose::Read, .. },
+                ..
             } => return,
             Input::Message { from, message } => {
                 Input::Message { from: self.router.observe_sender(from), message }

@@ -26,7 +26,7 @@ pub struct ClientsConfig {
     /// Number of background transfer clients.
     pub clients: u32,
     /// Number of background clients that migrate accounts.
-    pub movers: u32,
+    pub migration_clients: u32,
     pub auditors: u32,
     /// The oracle or sequencer that timestamps audits.
     pub timestamp_source: Option<NodeId>,
@@ -34,9 +34,9 @@ pub struct ClientsConfig {
     pub accounts: u32,
     pub shards_per_txn: u32,
     /// Timeout of one attempt.
-    pub deadline: Duration,
+    pub attempt_timeout: Duration,
     /// The background workload stops at this time.
-    pub until: Time,
+    pub workload_end: Time,
 }
 
 const START_JITTER_MICROS: u64 = 2_000;
@@ -81,14 +81,15 @@ impl Clients {
     pub(super) fn boot(config: &Rc<ClientsConfig>, ctx: Ctx<'_, '_>) -> Self {
         // Derived from the clock so that attempt numbers keep increasing across restarts.
         let first_attempt = (ctx.now.0 / MICROS_PER_ATTEMPT) as u32;
-        let start = Client { attempt: first_attempt, ..Client::default() };
+        let idle_client = Client { attempt: first_attempt, ..Client::default() };
         let mut by_id = BTreeMap::new();
         for client in (0..config.clients).chain(
-            AttemptId::FIRST_MIGRATION_CLIENT..AttemptId::FIRST_MIGRATION_CLIENT + config.movers,
+            AttemptId::FIRST_MIGRATION_CLIENT
+                ..AttemptId::FIRST_MIGRATION_CLIENT + config.migration_clients,
         ) {
-            let after = Duration(ctx.rng.below(START_JITTER_MICROS));
-            ctx.set_timer(Timer::NextTransfer(client), after);
-            by_id.insert(client, start.clone());
+            let start_delay = Duration(ctx.rng.below(START_JITTER_MICROS));
+            ctx.set_timer(Timer::NextTransfer { client_id: client }, start_delay);
+            by_id.insert(client, idle_client.clone());
         }
         for auditor in 0..config.auditors {
             Self::schedule_next_audit(auditor, ctx);
@@ -107,7 +108,7 @@ impl Clients {
     }
 
     #[must_use]
-    pub fn waiting(&self) -> usize {
+    pub fn waiting_count(&self) -> usize {
         self.by_id.values().filter(|client| client.is_waiting).count()
     }
 
@@ -131,24 +132,27 @@ impl Clients {
                 self.begin(client_id, legs.clone(), ctx);
             }
             Request::Audit => self.start_manual_audit(ctx),
-            Request::Resolve(_) => {}
+            Request::Resolve { .. } => {}
         }
     }
 
     pub(super) fn on_timer(&mut self, timer: Timer, ctx: Ctx<'_, '_>) {
         match timer {
-            Timer::NextTransfer(client_id) if ctx.now < self.config.until => {
-                let is_mover = client_id >= AttemptId::FIRST_MIGRATION_CLIENT;
-                let legs =
-                    if is_mover { self.random_migration(ctx) } else { self.random_transfer(ctx) };
+            Timer::NextTransfer { client_id } if ctx.now < self.config.workload_end => {
+                let is_migration_client = client_id >= AttemptId::FIRST_MIGRATION_CLIENT;
+                let legs = if is_migration_client {
+                    self.random_migration(ctx)
+                } else {
+                    self.random_transfer(ctx)
+                };
                 self.begin(client_id, legs, ctx);
             }
-            Timer::Retry(client_id) => self.send_attempt(client_id, ctx),
-            Timer::ClientTimeout(client_id) => {
+            Timer::Retry { client_id } => self.send_attempt(client_id, ctx),
+            Timer::ClientTimeout { client_id } => {
                 self.finish(client_id, TransferOutcome::Unknown, ctx);
             }
-            Timer::Audit(client_id) => self.on_audit_timer(client_id, ctx),
-            Timer::NextTransfer(_) | Timer::CoordinatorTimeout(_) | Timer::InDoubt(_) => {}
+            Timer::Audit { auditor_id: client_id } => self.on_audit_timer(client_id, ctx),
+            Timer::NextTransfer { .. } | Timer::CoordinatorTimeout(_) | Timer::InDoubt(_) => {}
             Timer::WakeWaiters | Timer::Gossip | Timer::Raft(_) => {}
         }
     }
@@ -167,10 +171,10 @@ impl Clients {
         let mut chosen: Vec<u32> = Vec::new();
         while chosen.len() < shards_per_txn.max(2) as usize {
             let account = ctx.rng.below(u64::from(*accounts)) as u32;
-            let fits = |other: &u32| {
+            let is_compatible = |other: &u32| {
                 *other != account && (other % shards == account % shards) == (shards_per_txn == 1)
             };
-            if chosen.iter().all(fits) {
+            if chosen.iter().all(is_compatible) {
                 chosen.push(account);
             }
         }
@@ -203,42 +207,42 @@ impl Clients {
         client.attempt = client.attempt.wrapping_add(1);
         client.is_waiting = true;
         let txn = AttemptId { client: client_id, attempt: client.attempt };
-        let (settings, known) =
+        let (settings, cached_shard) =
             (&self.config.settings, |account| self.location_cache.get(&account).copied());
-        let legs = migration::route_legs(&client.legs, settings, known);
+        let legs = migration::route_legs(&client.legs, settings, cached_shard);
         let first_shard = settings.shards_of(&legs).first().copied();
         let transfer = Rc::new(Transfer { txn, legs });
         if let Some(to) = self.config.coordinator.or(first_shard) {
             ctx.trace(BankEvent::without_cost(txn, BankEventKind::Requested(transfer.clone())));
             let incarnation = self.incarnations.get(&to).copied().unwrap_or_default();
-            self.router.send(to, Message::Transfer(transfer, incarnation), ctx);
-            ctx.set_timer(Timer::ClientTimeout(client_id), self.config.deadline);
+            self.router.send(to, Message::Transfer { transfer, incarnation }, ctx);
+            ctx.set_timer(Timer::ClientTimeout { client_id }, self.config.attempt_timeout);
         }
     }
 
     pub(super) fn on_message(&mut self, from: NodeId, message: Message, ctx: Ctx<'_, '_>) {
         let from = self.router.observe_sender(from);
-        if let Message::Response(_, _, incarnation) | Message::NewLeader(incarnation) = message {
-            let known = self.incarnations.entry(from).or_default();
-            *known = incarnation.max(*known);
+        if let Message::Response { incarnation, .. } | Message::NewLeader(incarnation) = message {
+            let latest_incarnation = self.incarnations.entry(from).or_default();
+            *latest_incarnation = incarnation.max(*latest_incarnation);
         }
         match message {
-            Message::Response(txn, finish, _) => {
+            Message::Response { txn, outcome, .. } => {
                 let client = self.by_id.get(&txn.client);
                 if client.is_some_and(|client| client.is_waiting && client.attempt == txn.attempt) {
-                    self.finish(txn.client, finish, ctx);
+                    self.finish(txn.client, outcome, ctx);
                 }
             }
-            Message::Redirect(_, account, index) => {
+            Message::Redirect { account, shard_index: index, .. } => {
                 self.location_cache.insert(account, index);
             }
-            Message::Timestamp(audit, timestamp, TimestampPurpose::Read) => {
+            Message::Timestamp { txn: audit, timestamp, purpose: TimestampPurpose::Read } => {
                 self.on_audit_timestamp(audit, &[timestamp], ctx);
             }
             Message::ReadPositions(audit, positions) => {
                 self.on_audit_timestamp(audit, &positions, ctx);
             }
-            Message::Sum(answer) => self.on_subtotal(from, *answer, ctx),
+            Message::Sum(response) => self.on_subtotal(from, *response, ctx),
             Message::SnapshotTooOld(audit) => {
                 self.end_audit(audit, BankEventKind::AuditFailed, ctx);
             }
@@ -249,7 +253,7 @@ impl Clients {
     /// Completes an attempt and schedules a retry or the next transfer.
     fn finish(&mut self, client_id: u32, outcome: TransferOutcome, ctx: Ctx<'_, '_>) {
         let Some(client) = self.by_id.get_mut(&client_id) else { return };
-        ctx.cancel_timer(Timer::ClientTimeout(client_id));
+        ctx.cancel_timer(Timer::ClientTimeout { client_id });
         client.is_waiting = false;
         let (txn, latency) = (
             AttemptId { client: client_id, attempt: client.attempt },
@@ -270,20 +274,21 @@ impl Clients {
                 | TransferOutcome::Unknown
                 | TransferOutcome::AccountMissing
         );
-        // A scripted command follows redirects even after `until`. The hop limit breaks forwarding
+        // A scripted command follows redirects even after `workload_end`. The hop limit breaks forwarding
         // cycles.
         let within_hop_limit = client.retries as usize <= 2 * self.config.settings.shards.len();
         let follows_redirect =
             outcome == TransferOutcome::AccountMoved && client.is_manual && within_hop_limit;
-        if is_retryable && ctx.now < self.config.until || follows_redirect {
-            let bound = BASE_BACKOFF_MICROS << client.retries.min(MAX_BACKOFF_DOUBLINGS);
+        if is_retryable && ctx.now < self.config.workload_end || follows_redirect {
+            let max_backoff_micros =
+                BASE_BACKOFF_MICROS << client.retries.min(MAX_BACKOFF_DOUBLINGS);
             client.retries += 1;
             // Keeps a manual client reserved during backoff.
             client.is_waiting = client.is_manual;
-            let pause = Duration(ctx.rng.below(bound + 1));
-            ctx.set_timer(Timer::Retry(client_id), pause);
+            let pause = Duration(ctx.rng.below(max_backoff_micros + 1));
+            ctx.set_timer(Timer::Retry { client_id }, pause);
         } else if !client.is_manual {
-            ctx.set_timer(Timer::NextTransfer(client_id), Duration::ZERO);
+            ctx.set_timer(Timer::NextTransfer { client_id }, Duration::ZERO);
         }
     }
 }

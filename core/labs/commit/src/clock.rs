@@ -45,7 +45,9 @@ impl BankNode {
     /// coordinator logs one.
     pub(super) fn prepare_timestamp(&self, wall: Time) -> u64 {
         match (self.settings.protocol, self.settings.clock) {
-            (Protocol::Parallel, TimestampSource::Hybrid(_)) if self.has_bug(Bug::WallStamps) => {
+            (Protocol::Parallel, TimestampSource::Hybrid(_))
+                if self.has_bug(Bug::WallClockTimestamps) =>
+            {
                 timestamp_at(wall)
             }
             (Protocol::Parallel, TimestampSource::Hybrid(_)) => self.hybrid_now(wall),
@@ -67,9 +69,13 @@ impl BankNode {
             }
         });
         let vote = match (self.state.migrated_balance(txn), timestamp) {
-            (Some(balance), _) => Message::MigrationVote(txn, balance, timestamp.unwrap_or(0)),
+            (Some(balance), _) => {
+                Message::MigrationVote { txn, balance, min_commit_ts: timestamp.unwrap_or(0) }
+            }
             (None, None) => Message::Vote(txn, outcome),
-            (None, Some(timestamp)) => Message::VoteAt(txn, outcome, timestamp),
+            (None, Some(timestamp)) => {
+                Message::TimestampedVote { txn, outcome, min_commit_ts: timestamp }
+            }
         };
         self.send(to, vote, ctx);
     }
@@ -87,8 +93,11 @@ impl BankNode {
             TimestampSource::CommitWait(max_offset) => ctx.wall + max_offset,
         };
         self.last_timestamp = self.hybrid_now(latest);
-        let timestamp =
-            if self.has_bug(Bug::WallStamps) { timestamp_at(latest) } else { self.last_timestamp };
+        let timestamp = if self.has_bug(Bug::WallClockTimestamps) {
+            timestamp_at(latest)
+        } else {
+            self.last_timestamp
+        };
         if let Some(active) = self.active.get_mut(&txn) {
             active.phase = CoordinatorPhase::CommitWait(timestamp);
         }

@@ -11,9 +11,14 @@ use shardlab_base::text::reader::{ParseResult, Reader};
 pub enum BankCommand {
     Pay(Rc<[Leg]>),
     /// Migrates an account to another shard.
-    Relocate(u32, u8),
+    Relocate {
+        account: u32,
+        shard_index: u8,
+    },
     /// Heuristically commits or aborts a shard's prepared transfers.
-    Resolve(bool),
+    Resolve {
+        commit: bool,
+    },
     Audit,
 }
 
@@ -24,11 +29,11 @@ fn parse_account(reader: &mut Reader<'_, '_>) -> ParseResult<u32> {
 }
 
 fn parse_accounts(reader: &mut Reader<'_, '_>, terminator: &str) -> ParseResult<Vec<u32>> {
-    let mut all = Vec::from([parse_account(reader)?]);
+    let mut accounts = Vec::from([parse_account(reader)?]);
     while reader.peek().is_some_and(|token| token.raw != terminator) {
-        all.push(parse_account(reader)?);
+        accounts.push(parse_account(reader)?);
     }
-    Ok(all)
+    Ok(accounts)
 }
 
 /// Parses `30 from 1 to 2 3`. The amount is split evenly among the accounts on each side.
@@ -42,9 +47,9 @@ fn parse_pay(reader: &mut Reader<'_, '_>) -> ParseResult<Rc<[Leg]>> {
         return reader.expected_next("`to`");
     }
     let to = parse_accounts(reader, "")?;
-    let mut all: Vec<u32> = from.iter().chain(&to).copied().collect();
-    all.sort();
-    if all.windows(2).any(|pair| pair[0] == pair[1]) {
+    let mut all_accounts: Vec<u32> = from.iter().chain(&to).copied().collect();
+    all_accounts.sort();
+    if all_accounts.windows(2).any(|pair| pair[0] == pair[1]) {
         return reader.fail(String::from("an account may appear only once in a transfer"));
     }
     let mut legs = Vec::new();
@@ -67,7 +72,7 @@ fn parse_relocate(reader: &mut Reader<'_, '_>) -> ParseResult<BankCommand> {
         return reader.expected_next("a destination shard such as `to n3`");
     };
     reader.next_token();
-    Ok(BankCommand::Relocate(account, u8::try_from(index).unwrap_or(u8::MAX)))
+    Ok(BankCommand::Relocate { account, shard_index: u8::try_from(index).unwrap_or(u8::MAX) })
 }
 
 /// Parses a command's arguments. Also returns the names of its target nodes.
@@ -90,7 +95,7 @@ pub fn parse(
         "abort" => false,
         other => return reader.fail_not_one_of(other, &["commit", "abort"]),
     };
-    Ok((Vec::from([String::from(shard)]), BankCommand::Resolve(commit)))
+    Ok((Vec::from([String::from(shard)]), BankCommand::Resolve { commit }))
 }
 
 impl BankCommand {
@@ -99,11 +104,13 @@ impl BankCommand {
     pub fn request(&self, is_client: bool) -> Option<Request> {
         match self {
             Self::Pay(legs) => is_client.then(|| Request::Transfer(legs.clone())),
-            Self::Relocate(account, to) => {
+            Self::Relocate { account, shard_index: to } => {
                 is_client.then(|| Request::Transfer(migration_legs(*account, *to)))
             }
             Self::Audit => is_client.then_some(Request::Audit),
-            Self::Resolve(commit) => (!is_client).then_some(Request::Resolve(*commit)),
+            Self::Resolve { commit } => {
+                (!is_client).then_some(Request::Resolve { commit: *commit })
+            }
         }
     }
 }

@@ -39,7 +39,13 @@ pub enum CoordinatorPhase {
     /// Reached only with `Bug::PrimaryLast`.
     CommittingSecondaries,
     /// Running a saga step. If the saga was recovered, later steps may already have run.
-    Executing(usize, bool),
+    Executing {
+        step_index: usize,
+        is_recovered: bool,
+    },
     /// Undoing a saga step.
-    Compensating(usize, TransferOutcome),
+    Compensating {
+        step_index: usize,
+        reason: TransferOutcome,
+    },
 }

@@ -37,10 +37,10 @@ pub struct TransferCost {
 /// Expected messages and forced writes for `n` participants, including `debited_shards` (`None` if
 /// that varies). An oracle timestamp costs two messages; a coordinator on a shard saves the
 /// messages to that shard.
-fn formulas(spec: &Spec, n: u32, payers: Option<u32>) -> Option<[(&'static str, u32); 2]> {
-    let (uses_oracle, at_first) = (spec.has_oracle(), spec.first_shard_coordinates);
+fn formulas(spec: &Spec, n: u32, debited_shards: Option<u32>) -> Option<[(&'static str, u32); 2]> {
+    let (uses_oracle, first_shard_coordinates) = (spec.has_oracle(), spec.first_shard_coordinates);
     let (two_writes_each, one_write_each) = (("2n + 1", 2 * n + 1), ("n + 1", n + 1));
-    Some(match (spec.protocol, uses_oracle, at_first) {
+    Some(match (spec.protocol, uses_oracle, first_shard_coordinates) {
         (Protocol::TwoPhase, false, true) => [("4n − 4", 4 * n - 4), two_writes_each],
         (Protocol::TwoPhase, false, false) => [("4n", 4 * n), two_writes_each],
         (Protocol::TwoPhase, true, true) => [("4n − 2", 4 * n - 2), two_writes_each],
@@ -54,9 +54,9 @@ fn formulas(spec: &Spec, n: u32, payers: Option<u32>) -> Option<[(&'static str, 
         (Protocol::Saga, _, false) => [("2n", 2 * n), one_write_each],
         // A request and an acknowledgment per shard. Each debited shard also sends its read result
         // to the other shards and the sequencer.
-        (Protocol::Calvin, ..) => match payers? {
+        (Protocol::Calvin, ..) => match debited_shards? {
             1 => [("3n", 3 * n), ("1", 1)],
-            payers if payers + 1 == n => [("n² + n", n * n + n), ("1", 1)],
+            debited_shards if debited_shards + 1 == n => [("n² + n", n * n + n), ("1", 1)],
             _ => return None,
         },
         _ => return None,
@@ -70,13 +70,16 @@ impl TransferCost {
         let (spec, metrics) =
             (view.spec.kind.get::<Process>()?, view.lab_metrics().filter(|it| it.committed() > 0)?);
         let settings = GlobalLedger::from_cluster(&view.cluster)?.settings;
-        let sizes =
+        let participant_counts =
             metrics.timelines.iter().map(|it| settings.shards_of(&it.transfer.legs).len() as u32);
-        let shards = (sizes.clone().min()?, sizes.max()?);
+        let shards = (participant_counts.clone().min()?, participant_counts.max()?);
         let is_uniform = shards.0 == shards.1 && !metrics.has_migrations();
-        let mut payers =
-            metrics.timelines.iter().map(|it| settings.payers(&it.transfer.legs).len() as u32);
-        let payers = payers.next().filter(|first| payers.all(|it| it == *first));
+        let mut debited_shards = metrics
+            .timelines
+            .iter()
+            .map(|it| settings.debited_shards(&it.transfer.legs).len() as u32);
+        let debited_shards =
+            debited_shards.next().filter(|first| debited_shards.all(|it| it == *first));
         let name = Some(view.cluster.name())
             .filter(|it| !it.is_empty())
             .unwrap_or(spec.protocol.keyword());
@@ -84,8 +87,8 @@ impl TransferCost {
             name: name.into(),
             shards,
             counts: [metrics.messages, metrics.forced_writes]
-                .map(|all| Number::ratio(fraction_millionths(all, metrics.committed()))),
-            formulas: formulas(spec, shards.0, payers).filter(|_| is_uniform),
+                .map(|total| Number::ratio(fraction_millionths(total, metrics.committed()))),
+            formulas: formulas(spec, shards.0, debited_shards).filter(|_| is_uniform),
             latencies: [metrics.latency.mean(), metrics.latency.quantile(990)],
         })
     }

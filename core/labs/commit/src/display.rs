@@ -13,8 +13,8 @@ use shardlab_raft as raft;
 
 #[must_use]
 pub fn txn_name(txn: AttemptId) -> String {
-    let keyword = if txn.is_migration() { "migration" } else { "transfer" };
-    format!("{keyword} {}.{}", txn.client % AttemptId::FIRST_MIGRATION_CLIENT + 1, txn.attempt)
+    let noun = if txn.is_migration() { "migration" } else { "transfer" };
+    format!("{noun} {}.{}", txn.client % AttemptId::FIRST_MIGRATION_CLIENT + 1, txn.attempt)
 }
 
 #[must_use]
@@ -25,7 +25,7 @@ pub fn audit_name(audit: AttemptId) -> String {
 /// Formats legs as, for example, `10 from 3 to 7`.
 #[must_use]
 pub fn legs(legs: &[Leg]) -> String {
-    if let [Leg { account, location: AccountLocation::Outgoing(_, to), .. }, ..] = *legs {
+    if let [Leg { account, location: AccountLocation::Outgoing { to, .. }, .. }, ..] = *legs {
         return format!("account {} to n{}", account + 1, u32::from(to) + 1);
     }
     let names = |predicate: fn(&&Leg) -> bool| -> Vec<String> {
@@ -74,11 +74,11 @@ pub(super) fn vote(outcome: TransferOutcome) -> &'static str {
 
 fn prepare_request(branch_legs: &[Leg]) -> String {
     match *branch_legs {
-        [Leg { account, location: AccountLocation::Incoming(_), delta }] => {
+        [Leg { account, location: AccountLocation::Incoming { .. }, delta }] => {
             format!("prepare to receive account {} with balance {delta}", account + 1)
         }
         [leg] if leg.destination().is_some() => format!("prepare to migrate {}", legs(branch_legs)),
-        [Leg { account, location: AccountLocation::Outgoing(..), .. }] => {
+        [Leg { account, location: AccountLocation::Outgoing { .. }, .. }] => {
             format!("verify the location of account {}", account + 1)
         }
         _ => format!("prepare {}", legs(branch_legs)),
@@ -88,30 +88,36 @@ fn prepare_request(branch_legs: &[Leg]) -> String {
 #[must_use]
 pub fn message(message: &Message, _: &NodeTable) -> String {
     let (txn, text) = match message {
-        Message::Transfer(transfer, _) => (transfer.txn, format!("pay {}", legs(&transfer.legs))),
-        Message::Response(txn, result, _) => (*txn, String::from(outcome(*result))),
+        Message::Transfer { transfer, .. } => {
+            (transfer.txn, format!("pay {}", legs(&transfer.legs)))
+        }
+        Message::Response { txn, outcome: result, .. } => (*txn, String::from(outcome(*result))),
         Message::Prepare(branch) => (branch.txn, prepare_request(&branch.legs)),
         Message::Vote(txn, result) => (*txn, format!("vote {}", vote(*result))),
-        Message::Decision(txn, true, _) => (*txn, String::from("commit")),
-        Message::Decision(txn, false, _) => (*txn, String::from("abort")),
-        Message::Ack(txn, true) => (*txn, String::from("commit acknowledged")),
-        Message::Ack(txn, false) => (*txn, String::from("already aborted")),
+        Message::Decision { txn, commit: true, .. } => (*txn, String::from("commit")),
+        Message::Decision { txn, commit: false, .. } => (*txn, String::from("abort")),
+        Message::Ack { txn, committed: true } => (*txn, String::from("commit acknowledged")),
+        Message::Ack { txn, committed: false } => (*txn, String::from("already aborted")),
         Message::QueryOutcome(txn) => (*txn, String::from("query outcome")),
         Message::GetTimestamp(txn, _) => (*txn, String::from("request timestamp")),
-        Message::Timestamp(txn, timestamp, _) => (*txn, format!("timestamp {timestamp}")),
+        Message::Timestamp { txn, timestamp, .. } => (*txn, format!("timestamp {timestamp}")),
         Message::ExecuteStep(branch) => (branch.txn, format!("execute {}", legs(&branch.legs))),
         Message::Compensate(branch) => (branch.txn, format!("compensate {}", legs(&branch.legs))),
         Message::StepResult((txn, _), result) => (*txn, format!("step {}", outcome(*result))),
         Message::QueryVote(txn) => (*txn, String::from("query vote")),
         Message::Compensated((txn, _)) => (*txn, String::from("step compensated")),
-        Message::VoteAt(txn, result, timestamp) => {
+        Message::TimestampedVote { txn, outcome: result, min_commit_ts: timestamp } => {
             (*txn, format!("vote {}, timestamp {timestamp}", vote(*result)))
         }
-        Message::MigrationVote(txn, balance, _) => (*txn, format!("vote yes, balance {balance}")),
-        Message::Redirect(txn, account, to) => {
+        Message::MigrationVote { txn, balance, .. } => {
+            (*txn, format!("vote yes, balance {balance}"))
+        }
+        Message::Redirect { txn, account, shard_index: to } => {
             (*txn, format!("account {} migrated to n{}", account + 1, u32::from(*to) + 1))
         }
-        Message::Read(read) if read.read_ts == LATEST => (read.audit, String::from("read latest balances")),
+        Message::Read(read) if read.read_ts == LATEST => {
+            (read.audit, String::from("read latest balances"))
+        }
         Message::Read(read) => (read.audit, format!("read balances at timestamp {}", read.read_ts)),
         Message::Sum(response) => {
             let (read, subtotal) = **response;
@@ -122,22 +128,26 @@ pub fn message(message: &Message, _: &NodeTable) -> String {
         }
         Message::SnapshotTooOld(audit) => (*audit, String::from("snapshot too old")),
         Message::ReadPositions(audit, _) => (*audit, String::from("sequence numbers to read at")),
-        Message::Execute(it) => {
-            (it.transfer.txn, format!("sequence number {}, {}", it.sequence, legs(&it.transfer.legs)))
-        }
-        Message::ReadResult(txn, true) => (*txn, String::from("sufficient funds")),
-        Message::ReadResult(txn, false) => (*txn, String::from("insufficient funds")),
+        Message::Execute(sequenced) => (
+            sequenced.transfer.txn,
+            format!("sequence number {}, {}", sequenced.sequence, legs(&sequenced.transfer.legs)),
+        ),
+        Message::ReadResult { txn, has_funds: true } => (*txn, String::from("sufficient funds")),
+        Message::ReadResult { txn, has_funds: false } => (*txn, String::from("insufficient funds")),
         Message::QueryReadResult(txn) => (*txn, String::from("query read result")),
         Message::Counters(counters) => {
             let (summary, peer) = **counters;
-            return format!("counters: {} withdrawn, {} granted to the recipient", summary.withdrawn, peer.granted);
+            return format!(
+                "counters: {} withdrawn, {} granted to the recipient",
+                summary.withdrawn, peer.granted
+            );
         }
-        Message::Raft(message) => return raft::display::message(message),
+        Message::Raft(message) => return raft::display::describe_message(message),
         Message::NewLeader(_) => return String::from("new group leader"),
     };
     let name = match message {
         Message::GetTimestamp(_, TimestampPurpose::Read)
-        | Message::Timestamp(_, _, TimestampPurpose::Read) => audit_name(txn),
+        | Message::Timestamp { purpose: TimestampPurpose::Read, .. } => audit_name(txn),
         Message::Read(_)
         | Message::Sum(_)
         | Message::SnapshotTooOld(_)
@@ -150,16 +160,18 @@ pub fn message(message: &Message, _: &NodeTable) -> String {
 #[must_use]
 pub fn timer(timer: Timer) -> &'static str {
     match timer {
-        Timer::NextTransfer(AttemptId::FIRST_MIGRATION_CLIENT..) => "start next migration",
-        Timer::NextTransfer(_) => "start next transfer",
-        Timer::Retry(_) => "retry backoff",
-        Timer::ClientTimeout(_) => "client timeout",
+        Timer::NextTransfer { client_id: AttemptId::FIRST_MIGRATION_CLIENT.. } => {
+            "start next migration"
+        }
+        Timer::NextTransfer { .. } => "start next transfer",
+        Timer::Retry { .. } => "retry backoff",
+        Timer::ClientTimeout { .. } => "client timeout",
         Timer::CoordinatorTimeout(_) => "coordinator timeout",
         Timer::InDoubt(_) => "in-doubt timeout",
-        Timer::Audit(_) => "audit start or timeout",
+        Timer::Audit { .. } => "audit start or timeout",
         Timer::WakeWaiters => "wake lock waiters",
         Timer::Gossip => "gossip counters",
-        Timer::Raft(timer) => raft::display::timer(timer),
+        Timer::Raft(timer) => raft::display::describe_timer(timer),
     }
 }
 
@@ -168,8 +180,8 @@ pub fn request(request: &Request) -> String {
     match request {
         Request::Transfer(transfer_legs) => format!("pay {}", legs(transfer_legs)),
         Request::Audit => String::from("audit all accounts"),
-        Request::Resolve(true) => String::from("commit all in-doubt transfers"),
-        Request::Resolve(false) => String::from("abort all in-doubt transfers"),
+        Request::Resolve { commit: true } => String::from("commit all in-doubt transfers"),
+        Request::Resolve { commit: false } => String::from("abort all in-doubt transfers"),
     }
 }
 
@@ -177,12 +189,12 @@ pub fn request(request: &Request) -> String {
 pub fn event(event: &BankEvent, nodes: &NodeTable) -> EventDescription {
     let name = if event.is_transfer_event() { txn_name(event.txn) } else { audit_name(event.txn) };
     let (lane, kind, text) = match &event.kind {
-        BankEventKind::Requested(transfer) => {
-            (TimelineLane::Network, "transfer-requested", format!("requests {name}: {}", legs(&transfer.legs)))
-        }
-        BankEventKind::Prepared => {
-            (TimelineLane::Network, "prepared", format!("prepares {name}"))
-        }
+        BankEventKind::Requested(transfer) => (
+            TimelineLane::Network,
+            "transfer-requested",
+            format!("requests {name}: {}", legs(&transfer.legs)),
+        ),
+        BankEventKind::Prepared => (TimelineLane::Network, "prepared", format!("prepares {name}")),
         BankEventKind::Rejected(result) => {
             (TimelineLane::Network, "rejected", format!("{name}: votes {}", vote(*result)))
         }
@@ -191,24 +203,28 @@ pub fn event(event: &BankEvent, nodes: &NodeTable) -> EventDescription {
             "in-doubt",
             format!("is in doubt about {name} and keeps its locks"),
         ),
-        BankEventKind::Decided(true) => {
+        BankEventKind::Decided { commit: true } => {
             (TimelineLane::Network, "decided", format!("{name} is committed"))
         }
-        BankEventKind::Decided(false) => {
+        BankEventKind::Decided { commit: false } => {
             (TimelineLane::Network, "abort-decided", format!("{name} is aborted"))
         }
-        BankEventKind::Applied(delta, _) => {
+        BankEventKind::Applied { delta, .. } => {
             (TimelineLane::Network, "applied", format!("applies {name}: {delta:+}"))
         }
         BankEventKind::Aborted => {
             (TimelineLane::Network, "rolled-back", format!("rolls back {name}"))
         }
-        BankEventKind::Compensated(delta, _) => {
+        BankEventKind::Compensated { delta, .. } => {
             (TimelineLane::Protocol, "compensated", format!("compensates {name}: {delta:+}"))
         }
-        BankEventKind::HeuristicDecision(commit) => {
-            let result = if *commit { "commits" } else { "aborts" };
-            (TimelineLane::Protocol, "heuristic-decision", format!("an operator heuristically {result} {name}"))
+        BankEventKind::HeuristicDecision { commit } => {
+            let verb = if *commit { "commits" } else { "aborts" };
+            (
+                TimelineLane::Protocol,
+                "heuristic-decision",
+                format!("an operator heuristically {verb} {name}"),
+            )
         }
         BankEventKind::NothingToResolve => (
             TimelineLane::Protocol,
@@ -228,10 +244,10 @@ pub fn event(event: &BankEvent, nodes: &NodeTable) -> EventDescription {
             "audit-restarted",
             format!("{name} restarts after finding a commit in its uncertainty interval"),
         ),
-        BankEventKind::AuditCompleted(it) => (
+        BankEventKind::AuditCompleted(audit) => (
             TimelineLane::Operation,
             "audited",
-            format!("{name}, after {}: total {}", it.latency, it.sum()),
+            format!("{name}, after {}: total {}", audit.latency, audit.sum()),
         ),
         BankEventKind::AuditFailed => {
             (TimelineLane::Operation, "audit-failed", format!("{name} failed"))
@@ -244,16 +260,20 @@ pub fn event(event: &BankEvent, nodes: &NodeTable) -> EventDescription {
         BankEventKind::Sequenced(number) => {
             (TimelineLane::Network, "sequenced", format!("{name} gets sequence number {number}"))
         }
-        BankEventKind::ShareChanged(it) => {
+        BankEventKind::ShareChanged(summary) => {
             let text = format!(
                 "holds a share of {}; known withdrawals total {}",
-                it.share,
-                it.withdrawn + it.peers_withdrawn
+                summary.share,
+                summary.withdrawn + summary.peers_withdrawn
             );
             (TimelineLane::Network, "share-changed", text)
         }
-        BankEventKind::BecameLeader(it) => {
-            let text = format!("leads the group of {} in term {}", nodes.name(it.group), it.term);
+        BankEventKind::BecameLeader(takeover) => {
+            let text = format!(
+                "leads the group of {} in term {}",
+                nodes.name(takeover.group),
+                takeover.term
+            );
             (TimelineLane::Protocol, "leader-elected", text)
         }
     };
@@ -266,9 +286,9 @@ pub fn trigger(event: &BankEvent, node: NodeId) -> Option<(&'static str, NodeId)
     let keyword = match event.kind {
         BankEventKind::Prepared => "prepared",
         BankEventKind::InDoubt => "in-doubt",
-        BankEventKind::Decided(true) => "decided",
-        BankEventKind::Applied(..) => "applied",
-        BankEventKind::Compensated(..) => "compensated",
+        BankEventKind::Decided { commit: true } => "decided",
+        BankEventKind::Applied { .. } => "applied",
+        BankEventKind::Compensated { .. } => "compensated",
         BankEventKind::AuditCompleted(_) => "audited",
         _ => return None,
     };
@@ -279,9 +299,9 @@ pub fn trigger(event: &BankEvent, node: NodeId) -> Option<(&'static str, NodeId)
 pub fn marker(event: &BankEvent) -> TimelineMarker {
     match event.kind {
         BankEventKind::InDoubt
-        | BankEventKind::Compensated(..)
-        | BankEventKind::HeuristicDecision(_) => TimelineMarker::WithNode,
-        BankEventKind::BecameLeader(ref it) if it.term > 1 => TimelineMarker::WithNode,
+        | BankEventKind::Compensated { .. }
+        | BankEventKind::HeuristicDecision { .. } => TimelineMarker::WithNode,
+        BankEventKind::BecameLeader(ref takeover) if takeover.term > 1 => TimelineMarker::WithNode,
         BankEventKind::NothingToResolve => TimelineMarker::Rejected,
         _ => TimelineMarker::Hidden,
     }

@@ -56,7 +56,7 @@ impl BankNode {
         let (txn, summary) = (transfer.txn, self.state.share_summary());
         let available = match self.settings.protocol {
             Protocol::Escrow => summary.share,
-            _ => self.settings.stock - summary.withdrawn - summary.peers_withdrawn,
+            _ => self.settings.initial_shared_balance - summary.withdrawn - summary.peers_withdrawn,
         };
         let (debit, credit) = match *transfer.legs {
             [debit, credit] if debit.account == SHARED_ACCOUNT => (-debit.delta, credit),
@@ -72,7 +72,11 @@ impl BankNode {
         }
         self.log_forced(WalRecord::Withdrawn(transfer.clone()), ctx);
         self.respond(from, txn, TransferOutcome::Committed, ctx);
-        self.emit(txn, BankEventKind::Applied(0, self.state.min_balance(&[credit])), ctx);
+        self.emit(
+            txn,
+            BankEventKind::Applied { delta: 0, min_balance: self.state.min_balance(&[credit]) },
+            ctx,
+        );
         self.emit_share_summary(ctx);
     }
 
@@ -111,17 +115,17 @@ impl BankNode {
         counters: (ShareSummary, PeerCounters),
         ctx: Ctx<'_, '_>,
     ) {
-        let (theirs, their_view) = counters;
+        let (their_summary, their_counters) = counters;
         let previous = self.state.peers.get(&from).copied().unwrap_or_default();
         let mut peer = PeerCounters {
-            withdrawn: previous.withdrawn.max(theirs.withdrawn),
-            received: previous.received.max(their_view.granted),
+            withdrawn: previous.withdrawn.max(their_summary.withdrawn),
+            received: previous.received.max(their_counters.granted),
             ..previous
         };
         // Grants in flight count toward the peer's share.
         let (our_share, their_share) = (
             self.state.share_summary().share,
-            theirs.share + previous.granted - their_view.received,
+            their_summary.share + previous.granted - their_counters.received,
         );
         if self.settings.protocol == Protocol::Escrow && their_share < our_share / 2 {
             peer.granted += (our_share - their_share) / self.settings.shards.len() as i64;
@@ -129,7 +133,7 @@ impl BankNode {
         if peer == previous {
             return;
         }
-        self.log_unforced(WalRecord::Reconciled(from, Rc::new(peer)), ctx);
+        self.log_unforced(WalRecord::Reconciled { peer: from, counters: Rc::new(peer) }, ctx);
         if peer.granted > previous.granted {
             self.send_counters(from, ctx);
         }

@@ -106,10 +106,10 @@ impl GroupMember {
         let members =
             Membership::from_voters(settings.replicas(ctx.id).unwrap_or_default().to_vec());
         let config = Rc::new(raft::Config { members: Rc::new(members), ..Default::default() });
-        let is_first = settings.group(ctx.id) == ctx.id && ctx.now == Time::ZERO;
+        let is_initial_leader = settings.group(ctx.id) == ctx.id && ctx.now == Time::ZERO;
         let raft_node = with_raft(ctx, |ctx| {
             let mut raft_node = raft::Node::start(&config, disk, ctx);
-            if is_first {
+            if is_initial_leader {
                 raft_node.campaign(ctx);
             }
             raft_node
@@ -191,7 +191,7 @@ impl GroupMember {
         ));
         if (ctx.id, incarnation) != (group, Time::ZERO) {
             let others = self.settings.groups.iter().filter(|it| !it.contains(&group)).flatten();
-            for node in others.chain([&self.settings.clients]) {
+            for node in others.chain([&self.settings.client_node]) {
                 ctx.send(*node, Message::NewLeader(incarnation));
             }
         }
@@ -215,7 +215,8 @@ impl GroupMember {
                 Effect::Persist(DiskWrite::Wal(entry)) => entries.push(entry),
                 Effect::Fence if entries.is_empty() => {
                     // No state reaches this LSN, so replay skips the entry.
-                    entries.push(WalEntry { lsn: u64::MAX, record: WalRecord::Batch(Rc::default()) });
+                    entries
+                        .push(WalEntry { lsn: u64::MAX, record: WalRecord::Batch(Rc::default()) });
                 }
                 _ if entries.is_empty() => self.router.forward_effect(effect, ctx),
                 Effect::Fence => {}

@@ -99,19 +99,19 @@ impl BankMonitor {
     fn record(&mut self, txn: AttemptId, ledger: &GlobalLedger<'_>) -> &mut TransferRecord {
         let attempts = self.transfers.entry(txn.client).or_default();
         let existing = attempts.iter().rposition(|(attempt, _)| *attempt == txn.attempt);
-        let at = existing.unwrap_or_else(|| {
-            let is_over = |(attempt, _): &(u32, TransferRecord)| {
+        let index = existing.unwrap_or_else(|| {
+            let is_finished = |(attempt, _): &(u32, TransferRecord)| {
                 !ledger.is_in_flight(AttemptId { attempt: *attempt, ..txn })
             };
             if attempts.len() >= MAX_TRACKED_ATTEMPTS
-                && let Some(over) = attempts.iter().position(is_over)
+                && let Some(finished_index) = attempts.iter().position(is_finished)
             {
-                attempts.remove(over);
+                attempts.remove(finished_index);
             }
             attempts.push_back((txn.attempt, TransferRecord::default()));
             attempts.len() - 1
         });
-        &mut attempts[at].1
+        &mut attempts[index].1
     }
 
     fn track_event(
@@ -133,7 +133,7 @@ impl BankMonitor {
                 record.release(shard);
                 record.prepared_shards.push(shard);
             }
-            BankEventKind::Applied(..) => {
+            BankEventKind::Applied { .. } => {
                 record.release(shard);
                 record.applied += 1;
             }
@@ -148,23 +148,24 @@ impl BankMonitor {
         let record = record.clone();
         match event.kind {
             BankEventKind::Prepared => self.prepared += 1,
-            BankEventKind::Applied(..) => self.applied += 1,
+            BankEventKind::Applied { .. } => self.applied += 1,
             BankEventKind::Completed(..) => self.responses += 1,
             _ => {}
         }
         let is_negative = match event.kind {
-            BankEventKind::Applied(_, min_balance) | BankEventKind::Compensated(_, min_balance) => min_balance < 0,
+            BankEventKind::Applied { min_balance, .. }
+            | BankEventKind::Compensated { min_balance, .. } => min_balance < 0,
             _ => false,
         };
-        let is_oversold =
-            matches!(event.kind, BankEventKind::Applied(..)) && ledger.shared_balance() < 0;
-        let is_first = (is_negative || is_oversold) && self.overdrawn.is_none();
-        if is_first {
+        let is_shared_overdrawn =
+            matches!(event.kind, BankEventKind::Applied { .. }) && ledger.shared_balance() < 0;
+        let is_first_overdraft = (is_negative || is_shared_overdrawn) && self.overdrawn.is_none();
+        if is_first_overdraft {
             let description = "overdrew an account";
             self.overdrawn =
                 Some((seq, format!("{} {description}", super::display::txn_name(event.txn))));
         }
-        self.check_atomicity(seq, event.txn, &record, ledger) || is_first
+        self.check_atomicity(seq, event.txn, &record, ledger) || is_first_overdraft
     }
 
     /// Sagas do not guarantee serializability, so anomalies do not fire the violation trigger.
@@ -175,13 +176,13 @@ impl BankMonitor {
         ledger: &GlobalLedger<'_>,
     ) {
         let settings = ledger.settings;
-        self.has_shares = settings.protocol.has_shares();
+        self.has_shares = settings.protocol.has_shared_account();
         let is_participant_event = matches!(
             event.kind,
             BankEventKind::Prepared
-                | BankEventKind::Applied(..)
+                | BankEventKind::Applied { .. }
                 | BankEventKind::Aborted
-                | BankEventKind::Compensated(..)
+                | BankEventKind::Compensated { .. }
         );
         let shard = settings.group(meta.node);
         if let BankEventKind::BecameLeader(takeover) = &event.kind {
@@ -189,7 +190,8 @@ impl BankMonitor {
             *newest = (takeover.term, meta.node).max(*newest);
         }
         // A deposed leader may emit its events long after its successor has moved on.
-        let is_stale_leader = self.leaders.get(&shard).is_some_and(|(_, leader)| *leader != meta.node);
+        let is_stale_leader =
+            self.leaders.get(&shard).is_some_and(|(_, leader)| *leader != meta.node);
         if !is_participant_event || self.has_shares || is_stale_leader {
             return;
         }
@@ -209,14 +211,14 @@ impl BankMonitor {
         record: &TransferRecord,
         ledger: &GlobalLedger<'_>,
     ) -> bool {
-        let steps = ledger.applied_saga_legs(txn, &record.legs);
-        let applied = steps.unwrap_or(record.applied);
+        let applied_saga_legs = ledger.applied_saga_legs(txn, &record.legs);
+        let applied = applied_saga_legs.unwrap_or(record.applied);
         // A finished saga will never run its missing steps.
-        let is_abandoned =
-            steps.is_some_and(|done| done < record.legs.len()) && !ledger.is_in_flight(txn);
+        let is_abandoned = applied_saga_legs.is_some_and(|count| count < record.legs.len())
+            && !ledger.is_in_flight(txn);
         let mut violated = false;
-        let mut report = |first: &mut FirstViolation, is_broken: bool, description: &str| {
-            if is_broken && first.is_none() {
+        let mut report = |first: &mut FirstViolation, is_violated: bool, description: &str| {
+            if is_violated && first.is_none() {
                 *first = Some((seq, format!("{} {description}", super::display::txn_name(txn))));
                 violated = true;
             }
@@ -232,27 +234,32 @@ impl BankMonitor {
             is_abandoned && applied > 0,
             "was abandoned while partly applied",
         );
-        let lost = record.client_outcome == Some(true) && (record.aborted > 0 || is_abandoned);
+        let aborted_after_commit_response =
+            record.client_outcome == Some(true) && (record.aborted > 0 || is_abandoned);
         report(
             &mut self.false_response,
-            lost,
+            aborted_after_commit_response,
             "was reported as committed, but a shard aborted it",
         );
-        let is_forgotten = !record.lost_prepares.is_empty();
-        let lost_part = is_forgotten && applied > 0;
+        let has_lost_prepare = !record.lost_prepares.is_empty();
+        let partly_lost = has_lost_prepare && applied > 0;
         report(
             &mut self.partial_commit,
-            lost_part,
+            partly_lost,
             "committed on one shard, but another lost its prepare",
         );
-        let lost_commit = is_forgotten && record.client_outcome == Some(true);
+        let lost_commit = has_lost_prepare && record.client_outcome == Some(true);
         report(
             &mut self.false_response,
             lost_commit,
             "was reported as committed, but a shard lost its prepare",
         );
-        let done = record.client_outcome == Some(false) && applied > 0;
-        report(&mut self.false_response, done, "was reported as aborted, but a shard applied it");
+        let applied_after_abort_response = record.client_outcome == Some(false) && applied > 0;
+        report(
+            &mut self.false_response,
+            applied_after_abort_response,
+            "was reported as aborted, but a shard applied it",
+        );
         violated
     }
 }
@@ -274,8 +281,8 @@ impl Monitor<Process> for BankMonitor {
         let violated = match observation {
             Observation::Lab(event) => self.track_event(meta, event, ledger),
             Observation::Fault(_) => {
-                let mut all = core::mem::take(&mut self.transfers);
-                let attempts = all.iter_mut().flat_map(|(client, attempts)| {
+                let mut transfers = core::mem::take(&mut self.transfers);
+                let attempts = transfers.iter_mut().flat_map(|(client, attempts)| {
                     attempts.iter_mut().map(|(attempt, record)| {
                         (AttemptId { client: *client, attempt: *attempt }, record)
                     })
@@ -284,7 +291,7 @@ impl Monitor<Process> for BankMonitor {
                     record.detect_lost_prepares(txn, ledger);
                     self.check_atomicity(meta.seq, txn, record, ledger) || violated
                 });
-                self.transfers = all;
+                self.transfers = transfers;
                 violated
             }
             Observation::WriteCompleted | Observation::Client(_) => false,
@@ -292,9 +299,13 @@ impl Monitor<Process> for BankMonitor {
         if let Observation::Lab(event) = observation {
             self.check_serializability(meta, event, ledger);
         }
-        let current = Totals { money: ledger.eventual_total(), accounts: ledger.eventual_account_count() };
+        let current =
+            Totals { money: ledger.eventual_total(), accounts: ledger.eventual_account_count() };
         let initial = *self.initial_totals.get_or_insert(current);
-        let imbalance = Totals { money: current.money - initial.money, accounts: current.accounts - initial.accounts };
+        let imbalance = Totals {
+            money: current.money - initial.money,
+            accounts: current.accounts - initial.accounts,
+        };
         if imbalance != self.imbalance {
             (self.imbalance, self.imbalance_event) = (imbalance, meta.seq);
         }
@@ -359,13 +370,14 @@ impl BankInvariant {
             Self::ConsistentAudits => monitor.audits.fractured.clone(),
             Self::FreshAudits => monitor.audits.stale.clone(),
             Self::Serializable => {
-                let all = [
+                let violations = [
                     &monitor.serializability.anomaly,
                     &monitor.partial_commit,
                     &monitor.audits.fractured,
                 ];
                 // No serial execution changes the total.
-                all.into_iter()
+                violations
+                    .into_iter()
                     .flatten()
                     .min()
                     .cloned()
@@ -373,7 +385,9 @@ impl BankInvariant {
             }
             Self::LocksReleased => {
                 let lock_age = input.now.since(monitor.oldest_lock_since?);
-                (lock_age > MAX_LOCK_AGE).then(|| (monitor.oldest_lock_event, format!("a lock has been held for {lock_age}")))
+                (lock_age > MAX_LOCK_AGE).then(|| {
+                    (monitor.oldest_lock_event, format!("a lock has been held for {lock_age}"))
+                })
             }
         }
     }
@@ -384,7 +398,7 @@ impl Invariant<Process> for BankInvariant {
         keywords::INVARIANTS
             .iter()
             .zip(ALL)
-            .find(|((existing, _), _)| *existing == keyword)
+            .find(|((candidate, _), _)| *candidate == keyword)
             .map(|(_, invariant)| invariant)
     }
 
@@ -430,8 +444,7 @@ impl Invariant<Process> for BankInvariant {
     }
 
     fn describe(self, clusters: &[BankCheckInput<'_>], _: &NodeTable) -> String {
-        if let Some((_, description)) = clusters.iter().find_map(|input| self.violation(*input))
-        {
+        if let Some((_, description)) = clusters.iter().find_map(|input| self.violation(*input)) {
             return description;
         }
         let sum = |counter: fn(&BankMonitor) -> u64| {

@@ -16,20 +16,32 @@ pub const OPTIONS: &[KeywordDoc] = &[
         "two-phase",
         "two-phase commit; all shards vote and the coordinator logs the decision: two-phase",
     ),
-    ("percolator", "the primary shard's record is the commit point; an oracle issues timestamps: percolator"),
+    (
+        "percolator",
+        "the primary shard's record is the commit point; an oracle issues timestamps: percolator",
+    ),
     ("parallel", "parallel commits; committed once all shards have prepared: parallel"),
     ("saga", "sequential local commits without locks, compensated on failure: saga"),
     ("queued", "a saga that responds after its debits; credits are asynchronous: queued"),
     ("calvin", "a sequencer orders all transfers first, and shards run them in that order: calvin"),
     ("escrow", "each shard pays from its own share of account 1: escrow"),
-    ("counters", "each shard counts its withdrawals from account 1 and reconciles by gossip: counters"),
-    ("stock", "initial balance of account 1, which every background transfer then debits: stock 1000"),
+    (
+        "counters",
+        "each shard counts its withdrawals from account 1 and reconciles by gossip: counters",
+    ),
+    (
+        "stock",
+        "initial balance of account 1, which every background transfer then debits: stock 1000",
+    ),
     ("replicas", "Raft group size for each shard, the coordinator and the oracle: 3 replicas"),
     ("auditors", "number of background clients that sum all accounts: 2 auditors"),
     ("movers", "number of background clients that migrate accounts between shards: 2 movers"),
     ("snapshot-reads", "an audit reads all shards at one timestamp: snapshot-reads"),
     ("hybrid", "snapshot reads using hybrid logical clocks with this maximum error: hybrid 5ms"),
-    ("commit-wait", "snapshot reads using commit wait with this maximum clock error: commit-wait 5ms"),
+    (
+        "commit-wait",
+        "snapshot reads using commit wait with this maximum clock error: commit-wait 5ms",
+    ),
     ("lock-wait", "wait for locks and break deadlocks by timeout: lock-wait"),
     ("lock-order", "wait for locks and acquire them in shard order: lock-order"),
     ("across", "number of shards per transfer; with 1, its accounts are co-located: across 3"),
@@ -74,7 +86,10 @@ pub const METRICS: &[KeywordDoc] = &[
     ("audit-time", "mean audit latency"),
     ("audit-restarts", "audits restarted by a commit in their uncertainty interval"),
     ("deadlocks", "deadlocks across shards"),
-    ("stock-drift", "largest amount withdrawn from account 1 that some shard has not yet learned of"),
+    (
+        "stock-drift",
+        "largest amount withdrawn from account 1 that some shard has not yet learned of",
+    ),
     ("oversold", "amount by which account 1 is overdrawn"),
 ];
 
@@ -86,30 +101,24 @@ pub const CLIENT_METRICS: &[&str] = &["throughput", "latency", "p50", "p99", "fa
 
 /// Must be in the same order as `invariants::ALL`.
 pub const INVARIANTS: &[KeywordDoc] = &[
-    (
-        "bank-total",
-        "the sum of all balances and money in flight equals the initial total",
-    ),
-    (
-        "atomic-commit",
-        "no shard commits a transfer that another shard has aborted or lost",
-    ),
+    ("bank-total", "the sum of all balances and money in flight equals the initial total"),
+    ("atomic-commit", "no shard commits a transfer that another shard has aborted or lost"),
     (
         "outcome-matches-reply",
         "the outcome reported to a client matches the outcome on every shard",
     ),
     ("never-overdrawn", "no balance is ever negative"),
-    ("no-orphaned-locks", "at the end of the run, no running shard holds a lock older than one second"),
+    (
+        "no-orphaned-locks",
+        "at the end of the run, no running shard holds a lock older than one second",
+    ),
     (
         "consistent-audits",
         "every audit reads the correct total and agrees with the previous audit on the order of \
          transfers",
     ),
     ("fresh-audits", "every audit sees the transfers that were committed before it began"),
-    (
-        "serializable-transfers",
-        "transfers and audits are equivalent to some serial execution",
-    ),
+    ("serializable-transfers", "transfers and audits are equivalent to some serial execution"),
 ];
 
 pub const SUGGESTED_EXPECTATION: &str = "expect bank-total";

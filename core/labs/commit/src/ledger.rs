@@ -36,19 +36,19 @@ fn group_state<'w>(
     initial_state: &'w DurableState,
 ) -> (Option<NodeId>, Cow<'w, DurableState>) {
     let disks = replicas.iter().filter_map(|node| cluster.durable(*node)?.log.as_deref());
-    let best = disks.max_by_key(|disk| (disk.log.last().term, disk.log.last().index));
-    let Some(best) = best else { return (None, Cow::Borrowed(initial_state)) };
+    let latest_disk = disks.max_by_key(|disk| (disk.log.last().term, disk.log.last().index));
+    let Some(latest_disk) = latest_disk else { return (None, Cow::Borrowed(initial_state)) };
     for replica in replicas {
-        if let Some(Process::Member(member)) = cluster.machine(*replica)
+        if let Some(Process::Replica(member)) = cluster.machine(*replica)
             && let Some((term, node)) = &member.leader
-            && *term >= best.log.last().term
+            && *term >= latest_disk.log.last().term
         {
             return (Some(*replica), Cow::Borrowed(node.state()));
         }
     }
     // `replay` skips entries that the snapshot covers by their LSN.
-    let mut state = best.snapshot.as_ref().map_or(initial_state, |it| &it.state).clone();
-    for (_, entry) in best.log.iter_from(best.log.base().index.next()) {
+    let mut state = latest_disk.snapshot.as_ref().map_or(initial_state, |it| &it.state).clone();
+    for (_, entry) in latest_disk.log.iter_from(latest_disk.log.base().index.next()) {
         if let EntryData::Command(wal_entry) = &entry.data {
             state.replay(wal_entry);
         }
@@ -59,26 +59,26 @@ fn group_state<'w>(
 fn node_state<'w>(cluster: &ClusterView<'w, Process>, address: NodeId) -> Option<NodeState<'w>> {
     let (running_on, state) = match (cluster.config(address)?, cluster.machine(address)) {
         (_, Some(Process::Node(node))) => (Some(address), Cow::Borrowed(node.state())),
-        (_, Some(Process::Clients(it))) => {
-            (Some(address), Cow::Borrowed(it.local_coordinator.as_ref()?.state()))
+        (_, Some(Process::Clients(clients))) => {
+            (Some(address), Cow::Borrowed(clients.local_coordinator.as_ref()?.state()))
         }
-        (ProcessConfig::Clients(it), _) if it.coordinator == Some(address) => {
+        (ProcessConfig::Clients(config), _) if config.coordinator == Some(address) => {
             (None, Cow::Borrowed(&cluster.durable(address)?.state))
         }
         (ProcessConfig::Node(_), _) => (None, Cow::Borrowed(&cluster.durable(address)?.state)),
-        (ProcessConfig::Member(settings, initial_state), _)
+        (ProcessConfig::Replica(settings, initial_state), _)
             if settings.group(address) == address =>
         {
             group_state(cluster, settings.replicas(address)?, initial_state)
         }
-        (ProcessConfig::Member(..) | ProcessConfig::Clients(_), _) => return None,
+        (ProcessConfig::Replica(..) | ProcessConfig::Clients(_), _) => return None,
     };
     Some(NodeState { address, running_on, state })
 }
 
 fn settings<'w>(cluster: &ClusterView<'w, Process>) -> Option<&'w BankSettings> {
     Some(match cluster.config(cluster.nodes().next()?)? {
-        ProcessConfig::Node(settings) | ProcessConfig::Member(settings, _) => settings,
+        ProcessConfig::Node(settings) | ProcessConfig::Replica(settings, _) => settings,
         ProcessConfig::Clients(config) => &config.settings,
     })
 }
@@ -91,7 +91,9 @@ pub(super) fn may_be_partly_visible<'w>(
     let protocol = settings(cluster).map(|it| it.protocol).unwrap_or_default();
     let applies_early = matches!(protocol, Protocol::Saga | Protocol::Queued | Protocol::Calvin);
     let ledger = applies_early.then(|| GlobalLedger::from_cluster(cluster)).flatten();
-    move |txn| protocol.has_shares() || ledger.as_ref().is_some_and(|it| it.is_in_flight(txn))
+    move |txn| {
+        protocol.has_shared_account() || ledger.as_ref().is_some_and(|it| it.is_in_flight(txn))
+    }
 }
 
 impl<'w> GlobalLedger<'w> {
@@ -131,13 +133,13 @@ impl<'w> GlobalLedger<'w> {
         let mut total = self.observed_total();
         for transfer in self.states().flat_map(|state| state.sagas.values().map(|it| &it.transfer))
         {
-            let is_done = |leg: &&Leg| {
-                self.states().any(|it| {
-                    it.saga_steps.get(&(transfer.txn, leg.account))
+            let is_applied = |leg: &&Leg| {
+                self.states().any(|state| {
+                    state.saga_steps.get(&(transfer.txn, leg.account))
                         == Some(&SagaStepStatus::Applied)
                 })
             };
-            total -= transfer.legs.iter().filter(is_done).map(|leg| leg.delta).sum::<i64>();
+            total -= transfer.legs.iter().filter(is_applied).map(|leg| leg.delta).sum::<i64>();
         }
         total
     }
@@ -166,14 +168,15 @@ impl<'w> GlobalLedger<'w> {
     }
 
     pub(super) fn shared_balance(&self) -> i64 {
-        self.settings.stock - self.states().map(|state| state.withdrawn).sum::<i64>()
+        self.settings.initial_shared_balance
+            - self.states().map(|state| state.withdrawn).sum::<i64>()
     }
 
     pub(super) fn is_in_flight(&self, txn: AttemptId) -> bool {
-        self.states().any(|it| {
-            it.prepared.contains_key(&txn)
-                || it.sagas.contains_key(&txn)
-                || it.sequenced.contains_key(&txn)
+        self.states().any(|state| {
+            state.prepared.contains_key(&txn)
+                || state.sagas.contains_key(&txn)
+                || state.sequenced.contains_key(&txn)
         })
     }
 
@@ -187,8 +190,9 @@ impl<'w> GlobalLedger<'w> {
         let status =
             |leg: &Leg| self.states().find_map(|it| it.saga_steps.get(&(txn, leg.account)));
         legs.iter().any(|leg| status(leg).is_some()).then(|| {
-            let done = legs.iter().filter(|leg| status(leg) == Some(&SagaStepStatus::Applied));
-            done.count()
+            let applied_legs =
+                legs.iter().filter(|leg| status(leg) == Some(&SagaStepStatus::Applied));
+            applied_legs.count()
         })
     }
 }

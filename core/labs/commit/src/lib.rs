@@ -37,8 +37,8 @@ pub mod coordinator;
 pub mod cost;
 pub mod display;
 pub mod escrow;
-pub mod fact;
 pub mod group;
+pub mod inspect;
 pub mod invariants;
 pub mod keywords;
 mod ledger;
@@ -84,8 +84,8 @@ impl Lab for Process {
     const INFO: &LabInfo = &build::INFO;
     const BUGS: &[(bugs::Bug, &str, &str)] = bugs::BUGS;
     const FORMAT: Formatters<Self> = Formatters {
-        state: fact::state_fields,
-        disk: fact::describe_disk,
+        state: inspect::state_fields,
+        disk: inspect::describe_disk,
         message: display::message,
         message_kind: Message::kind,
         message_class: Message::class,

@@ -51,9 +51,9 @@ impl BankNode {
     /// Drops aborted waiters and retries the first whose blocker has finished.
     pub(super) fn wake_next_waiter(&mut self, ctx: Ctx<'_, '_>) {
         self.waiters.retain(|it| !self.state.has_seen(it.branch.txn));
-        let is_free = |it: &LockWaiter| !self.state.prepared.contains_key(&it.holder);
-        let Some(at) = self.waiters.iter().position(is_free) else { return };
-        let LockWaiter { from, branch, .. } = self.waiters.remove(at);
+        let is_unblocked = |waiter: &LockWaiter| !self.state.prepared.contains_key(&waiter.holder);
+        let Some(index) = self.waiters.iter().position(is_unblocked) else { return };
+        let LockWaiter { from, branch, .. } = self.waiters.remove(index);
         self.schedule_wakeup(ctx);
         self.prepare(from, &branch, ctx);
     }
@@ -71,7 +71,7 @@ pub(super) struct WaitsForGraph {
     /// Maps a waiter and shard to the lock holder.
     edges: BTreeMap<(AttemptId, NodeId), AttemptId>,
     /// Number of deadlocks; `None` if no transfer ever waited.
-    pub(super) cycles: Option<u64>,
+    pub(super) deadlock_count: Option<u64>,
 }
 
 impl WaitsForGraph {
@@ -79,13 +79,15 @@ impl WaitsForGraph {
         match kind {
             BankEventKind::LockWait(holder) => {
                 self.edges.insert((txn, shard), *holder);
-                self.cycles =
-                    Some(self.cycles.unwrap_or(0) + u64::from(self.has_path(*holder, txn)));
+                self.deadlock_count =
+                    Some(self.deadlock_count.unwrap_or(0) + u64::from(self.has_path(*holder, txn)));
             }
             BankEventKind::Prepared | BankEventKind::Rejected(_) => {
                 self.edges.remove(&(txn, shard));
             }
-            BankEventKind::Decided(_) | BankEventKind::Applied(..) | BankEventKind::Aborted => {
+            BankEventKind::Decided { .. }
+            | BankEventKind::Applied { .. }
+            | BankEventKind::Aborted => {
                 self.edges.retain(|(waiter, _), holder| *waiter != txn && *holder != txn);
             }
             _ => {}
@@ -93,18 +95,18 @@ impl WaitsForGraph {
     }
 
     pub(super) fn remove_shard(&mut self, shard: NodeId) {
-        self.edges.retain(|(_, at), _| *at != shard);
+        self.edges.retain(|(_, edge_shard), _| *edge_shard != shard);
     }
 
     fn has_path(&self, from: AttemptId, to: AttemptId) -> bool {
-        let (mut reached, mut at) = (Vec::from([from]), 0);
-        while let Some(next) = reached.get(at).copied() {
+        let (mut reached, mut index) = (Vec::from([from]), 0);
+        while let Some(next) = reached.get(index).copied() {
             for ((waiter, _), holder) in self.edges.iter() {
                 if *waiter == next && !reached.contains(holder) {
                     reached.push(*holder);
                 }
             }
-            at += 1;
+            index += 1;
         }
         reached.contains(&to)
     }

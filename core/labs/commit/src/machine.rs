@@ -16,7 +16,7 @@ use shardlab_runtime::client::{NodeEvent, Reply};
 #[derive(Clone, Debug)]
 pub enum Process {
     Node(Box<BankNode>),
-    Member(Box<GroupMember>),
+    Replica(Box<GroupMember>),
     Clients(Box<Clients>),
 }
 
@@ -24,7 +24,7 @@ pub enum Process {
 pub enum ProcessConfig {
     Node(Rc<BankSettings>),
     /// A replica, with the state before its first log entry.
-    Member(Rc<BankSettings>, Rc<DurableState>),
+    Replica(Rc<BankSettings>, Rc<DurableState>),
     Clients(Rc<clients::ClientsConfig>),
 }
 
@@ -61,10 +61,10 @@ impl Machine for Process {
                 node.recover(ctx);
                 Self::Node(Box::new(node))
             }
-            ProcessConfig::Member(settings, initial_state) => {
+            ProcessConfig::Replica(settings, initial_state) => {
                 let blank = raft::Durable::blank();
                 let log = disk.log.as_deref().unwrap_or(&blank);
-                Self::Member(Box::new(GroupMember::boot(settings, initial_state, log, ctx)))
+                Self::Replica(Box::new(GroupMember::boot(settings, initial_state, log, ctx)))
             }
             ProcessConfig::Clients(config) => {
                 let mut clients = Clients::boot(config, ctx);
@@ -84,17 +84,19 @@ impl Machine for Process {
     }
 
     fn step(&mut self, input: Input<Self>, ctx: &mut Context<'_, Self>) {
-        if let Self::Clients(it) = self {
-            it.step_local_coordinator(&input, ctx);
+        if let Self::Clients(clients) = self {
+            clients.step_local_coordinator(&input, ctx);
         }
         match (self, input) {
-            (Self::Node(it), input) => it.step(input, ctx),
-            (Self::Member(it), input) => it.step(input, ctx),
-            (Self::Clients(it), Input::Message { from, message }) => {
-                it.on_message(from, message, ctx);
+            (Self::Node(node), input) => node.step(input, ctx),
+            (Self::Replica(replica), input) => replica.step(input, ctx),
+            (Self::Clients(clients), Input::Message { from, message }) => {
+                clients.on_message(from, message, ctx);
             }
-            (Self::Clients(it), Input::Timer(timer)) => it.on_timer(timer, ctx),
-            (Self::Clients(it), Input::Request { request, .. }) => it.on_request(&request, ctx),
+            (Self::Clients(clients), Input::Timer(timer)) => clients.on_timer(timer, ctx),
+            (Self::Clients(clients), Input::Request { request, .. }) => {
+                clients.on_request(&request, ctx)
+            }
             (Self::Clients(_), Input::WriteFailed(_)) => {}
         }
     }
@@ -103,9 +105,8 @@ impl Machine for Process {
     fn tear_write(write: DiskWrite, rng: &mut Rng) -> Option<DiskWrite> {
         match write {
             DiskWrite::Wal(_) => None,
-            DiskWrite::Raft(write) => {
-                RaftNode::tear_write(*write, rng).map(|rest| DiskWrite::Raft(Box::new(rest)))
-            }
+            DiskWrite::Raft(write) => RaftNode::tear_write(*write, rng)
+                .map(|partial_write| DiskWrite::Raft(Box::new(partial_write))),
         }
     }
 
@@ -119,7 +120,7 @@ impl Machine for Process {
 
     fn message_bytes(message: &Message) -> u64 {
         let legs = match message {
-            Message::Transfer(transfer, _) => transfer.legs.len(),
+            Message::Transfer { transfer, .. } => transfer.legs.len(),
             Message::Prepare(branch)
             | Message::ExecuteStep(branch)
             | Message::Compensate(branch) => branch.legs.len(),

@@ -55,9 +55,9 @@ impl Hash for Leg {
         (self.account, self.delta).hash(state);
         match self.location {
             AccountLocation::Initial => {}
-            AccountLocation::At(shard) => (1_u8, shard).hash(state),
-            AccountLocation::Outgoing(from, to) => (2_u8, from, to).hash(state),
-            AccountLocation::Incoming(shard) => (3_u8, shard).hash(state),
+            AccountLocation::At { shard } => (1_u8, shard).hash(state),
+            AccountLocation::Outgoing { from, to } => (2_u8, from, to).hash(state),
+            AccountLocation::Incoming { shard } => (3_u8, shard).hash(state),
         }
     }
 }
@@ -131,18 +131,36 @@ impl Hash for TimestampPurpose {
 #[derive(Clone, Debug)]
 pub enum Message {
     /// A client request, with the coordinator incarnation (restart epoch) that it addresses.
-    Transfer(Rc<Transfer>, Time),
+    Transfer {
+        transfer: Rc<Transfer>,
+        incarnation: Time,
+    },
     /// The outcome, with the coordinator's current incarnation.
-    Response(AttemptId, TransferOutcome, Time),
+    Response {
+        txn: AttemptId,
+        outcome: TransferOutcome,
+        incarnation: Time,
+    },
     Prepare(Rc<TxnBranch>),
     Vote(AttemptId, TransferOutcome),
     /// Tells a participant to commit or abort.
-    Decision(AttemptId, bool, u64),
+    Decision {
+        txn: AttemptId,
+        commit: bool,
+        commit_ts: u64,
+    },
     /// The participant's final outcome.
-    Ack(AttemptId, bool),
+    Ack {
+        txn: AttemptId,
+        committed: bool,
+    },
     QueryOutcome(AttemptId),
     GetTimestamp(AttemptId, TimestampPurpose),
-    Timestamp(AttemptId, u64, TimestampPurpose),
+    Timestamp {
+        txn: AttemptId,
+        timestamp: u64,
+        purpose: TimestampPurpose,
+    },
     ExecuteStep(Rc<TxnBranch>),
     /// Undoes a saga step if it ran, and bars it from running later.
     Compensate(Rc<TxnBranch>),
@@ -151,7 +169,11 @@ pub enum Message {
     /// Parallel commits: requests a vote again. A participant that has not prepared must abort.
     QueryVote(AttemptId),
     /// A vote with the participant's minimum commit timestamp.
-    VoteAt(AttemptId, TransferOutcome, u64),
+    TimestampedVote {
+        txn: AttemptId,
+        outcome: TransferOutcome,
+        min_commit_ts: u64,
+    },
     /// An audit's read of one shard, answered by `Sum` or `SnapshotTooOld`.
     Read(Rc<AuditRead>),
     Sum(Rc<(AuditRead, Subtotal)>),
@@ -161,7 +183,10 @@ pub enum Message {
     /// Calvin: a transfer to run in sequence order.
     Execute(Rc<SequencedTransfer>),
     /// Calvin: whether the sender has sufficient funds.
-    ReadResult(AttemptId, bool),
+    ReadResult {
+        txn: AttemptId,
+        has_funds: bool,
+    },
     QueryReadResult(AttemptId),
     /// Gossip: the sender's summary and its counters for the recipient.
     Counters(Rc<(ShareSummary, PeerCounters)>),
@@ -169,55 +194,65 @@ pub enum Message {
     /// Announces the sender as its group's leader, with the new incarnation.
     NewLeader(Time),
     /// The source shard's yes vote, with the account's balance and the minimum commit timestamp.
-    MigrationVote(AttemptId, i64, u64),
+    MigrationVote {
+        txn: AttemptId,
+        balance: i64,
+        min_commit_ts: u64,
+    },
     /// An account and the index of the shard that it moved to.
-    Redirect(AttemptId, u32, u8),
+    Redirect {
+        txn: AttemptId,
+        account: u32,
+        shard_index: u8,
+    },
 }
 
 tagged!(Message {
-    0 Transfer(transfer, incarnation),
-    1 Response(txn, outcome, incarnation),
+    0 Transfer { transfer, incarnation },
+    1 Response { txn, outcome, incarnation },
     2 Prepare(branch),
     3 Vote(txn, outcome),
-    4 Decision(txn, commit, commit_ts),
-    5 Ack(txn, committed),
+    4 Decision { txn, commit, commit_ts },
+    5 Ack { txn, committed },
     6 QueryOutcome(txn),
     7 GetTimestamp(txn, purpose),
-    8 Timestamp(txn, timestamp, purpose),
+    8 Timestamp { txn, timestamp, purpose },
     9 ExecuteStep(branch),
     10 Compensate(branch),
     11 StepResult(step, outcome),
     12 Compensated(step),
     13 QueryVote(txn),
-    14 VoteAt(txn, outcome, min_commit_ts),
+    14 TimestampedVote { txn, outcome, min_commit_ts },
     15 Read(read),
     16 Sum(response),
     17 SnapshotTooOld(audit),
     18 ReadPositions(audit, positions),
     19 Execute(transfer),
-    20 ReadResult(txn, has_funds),
+    20 ReadResult { txn, has_funds },
     21 QueryReadResult(txn),
     22 Counters(counters),
     23 Raft(message),
     24 NewLeader(incarnation),
-    25 MigrationVote(txn, balance, min_commit_ts),
-    26 Redirect(txn, account, shard_index),
+    25 MigrationVote { txn, balance, min_commit_ts },
+    26 Redirect { txn, account, shard_index },
 });
 
 impl Message {
     #[must_use]
     pub fn kind(&self) -> &'static str {
         match self {
-            Self::Transfer(..) => "transfer",
-            Self::Response(..) => "response",
+            Self::Transfer { .. } => "transfer",
+            Self::Response { .. } => "response",
             Self::Prepare(_) => "prepare",
-            Self::Vote(..) | Self::VoteAt(..) | Self::MigrationVote(..) => "vote",
-            Self::Redirect(..) => "redirect",
-            Self::Decision(_, true, _) => "commit",
-            Self::Decision(_, false, _) => "abort",
-            Self::Ack(..) => "ack",
+            Self::Vote(..) | Self::TimestampedVote { .. } | Self::MigrationVote { .. } => "vote",
+            Self::Redirect { .. } => "redirect",
+            Self::Decision { commit: true, .. } => "commit",
+            Self::Decision { commit: false, .. } => "abort",
+            Self::Ack { .. } => "ack",
             Self::QueryOutcome(_) => "query-outcome",
-            Self::GetTimestamp(..) | Self::Timestamp(..) | Self::ReadPositions(..) => "timestamp",
+            Self::GetTimestamp(..) | Self::Timestamp { .. } | Self::ReadPositions(..) => {
+                "timestamp"
+            }
             Self::ExecuteStep(_) => "step",
             Self::Compensate(_) => "compensate",
             Self::StepResult(..) => "step-result",
@@ -226,7 +261,7 @@ impl Message {
             Self::Read(_) => "read",
             Self::Sum(_) | Self::SnapshotTooOld(_) => "sum",
             Self::Execute(_) => "execute",
-            Self::ReadResult(..) => "read-result",
+            Self::ReadResult { .. } => "read-result",
             Self::Counters(_) => "counters",
             Self::Raft(message) => message.kind(),
             Self::NewLeader(_) => "leader",
@@ -237,40 +272,40 @@ impl Message {
     #[must_use]
     pub fn class(&self) -> MessageClass {
         match self {
-            Self::Transfer(..) | Self::Read(_) => MessageClass::Request,
-            Self::Response(..) | Self::Sum(_) | Self::Redirect(..) => MessageClass::Response,
+            Self::Transfer { .. } | Self::Read(_) => MessageClass::Request,
+            Self::Response { .. } | Self::Sum(_) | Self::Redirect { .. } => MessageClass::Response,
             Self::Prepare(_) | Self::ExecuteStep(_) | Self::Execute(_) => MessageClass::Data,
             Self::Vote(_, TransferOutcome::Committed)
             | Self::StepResult(_, TransferOutcome::Committed) => MessageClass::Accept,
-            Self::VoteAt(_, TransferOutcome::Committed, _)
-            | Self::ReadResult(_, true)
-            | Self::MigrationVote(..) => MessageClass::Accept,
-            Self::VoteAt(..) | Self::ReadResult(..) | Self::SnapshotTooOld(_) => {
+            Self::TimestampedVote { outcome: TransferOutcome::Committed, .. }
+            | Self::ReadResult { has_funds: true, .. }
+            | Self::MigrationVote { .. } => MessageClass::Accept,
+            Self::TimestampedVote { .. } | Self::ReadResult { .. } | Self::SnapshotTooOld(_) => {
                 MessageClass::Reject
             }
             Self::Vote(..)
             | Self::StepResult(..)
             | Self::Compensate(_)
-            | Self::Decision(_, false, _) => MessageClass::Reject,
-            Self::Decision(_, true, _) => MessageClass::Control,
-            Self::Ack(..) | Self::Compensated(_) => MessageClass::Ack,
+            | Self::Decision { commit: false, .. } => MessageClass::Reject,
+            Self::Decision { commit: true, .. } => MessageClass::Control,
+            Self::Ack { .. } | Self::Compensated(_) => MessageClass::Ack,
             Self::QueryOutcome(_)
             | Self::QueryVote(_)
             | Self::GetTimestamp(..)
-            | Self::Timestamp(..) => MessageClass::Heartbeat,
+            | Self::Timestamp { .. } => MessageClass::Heartbeat,
             Self::ReadPositions(..)
             | Self::QueryReadResult(_)
             | Self::Counters(_)
             | Self::NewLeader(_) => MessageClass::Heartbeat,
-            Self::Raft(message) => message.form(),
+            Self::Raft(message) => message.message_class(),
         }
     }
 
     #[must_use]
     pub fn expects_reply(&self, protocol: Protocol) -> bool {
         match self {
-            Self::Decision(_, commit, _) => *commit && protocol != Protocol::Parallel,
-            Self::Transfer(..)
+            Self::Decision { commit, .. } => *commit && protocol != Protocol::Parallel,
+            Self::Transfer { .. }
             | Self::Prepare(_)
             | Self::ExecuteStep(_)
             | Self::Compensate(_)
@@ -284,7 +319,7 @@ impl Message {
     /// Whether the message counts toward protocol cost, which excludes client traffic.
     #[must_use]
     pub fn is_protocol_message(&self) -> bool {
-        !matches!(self, Self::Transfer(..) | Self::Response(..) | Self::Redirect(..))
+        !matches!(self, Self::Transfer { .. } | Self::Response { .. } | Self::Redirect { .. })
     }
 }
 
@@ -293,35 +328,45 @@ impl Message {
 pub enum Request {
     Transfer(Rc<[Leg]>),
     /// Heuristically commits or aborts all prepared transfers on a shard.
-    Resolve(bool),
+    Resolve {
+        commit: bool,
+    },
     Audit,
 }
 
-tagged!(Request { 0 Transfer(legs), 1 Resolve(commit), 2 Audit });
+tagged!(Request { 0 Transfer(legs), 1 Resolve { commit }, 2 Audit });
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Timer {
-    NextTransfer(u32),
-    Retry(u32),
-    ClientTimeout(u32),
+    NextTransfer {
+        client_id: u32,
+    },
+    Retry {
+        client_id: u32,
+    },
+    ClientTimeout {
+        client_id: u32,
+    },
     /// A reply is overdue, or the commit wait has ended.
     CoordinatorTimeout(AttemptId),
     /// A prepared participant has received no decision.
     InDoubt(AttemptId),
     /// Starts an audit or times it out.
-    Audit(u32),
+    Audit {
+        auditor_id: u32,
+    },
     WakeWaiters,
     Gossip,
     Raft(raft::Timer),
 }
 
 tagged!(Timer {
-    0 NextTransfer(client_id),
-    1 Retry(client_id),
-    2 ClientTimeout(client_id),
+    0 NextTransfer { client_id },
+    1 Retry { client_id },
+    2 ClientTimeout { client_id },
     3 CoordinatorTimeout(txn),
     4 InDoubt(txn),
-    5 Audit(auditor_id),
+    5 Audit { auditor_id },
     6 WakeWaiters,
     7 Gossip,
     8 Raft(timer),
@@ -372,15 +417,25 @@ pub enum BankEventKind {
     Rejected(TransferOutcome),
     InDoubt,
     /// The coordinator reached its final decision.
-    Decided(bool),
+    Decided {
+        commit: bool,
+    },
     /// A participant committed: net balance change and lowest resulting balance.
-    Applied(i64, i64),
+    Applied {
+        delta: i64,
+        min_balance: i64,
+    },
     /// A participant rolled back its prepared branch.
     Aborted,
     /// A saga step was undone: net balance change and lowest resulting balance.
-    Compensated(i64, i64),
+    Compensated {
+        delta: i64,
+        min_balance: i64,
+    },
     /// An operator forced a commit or abort on one shard.
-    HeuristicDecision(bool),
+    HeuristicDecision {
+        commit: bool,
+    },
     /// The client's outcome, and the time since its first attempt.
     Completed(TransferOutcome, Duration),
     AuditStarted,
@@ -402,11 +457,11 @@ tagged!(BankEventKind {
     1 Prepared,
     2 Rejected(reason),
     3 InDoubt,
-    4 Decided(commit),
-    5 Applied(delta, min_balance),
+    4 Decided { commit },
+    5 Applied { delta, min_balance },
     6 Aborted,
-    7 Compensated(delta, min_balance),
-    8 HeuristicDecision(commit),
+    7 Compensated { delta, min_balance },
+    8 HeuristicDecision { commit },
     9 Completed(outcome, latency),
     10 AuditStarted,
     11 AuditRestarted,

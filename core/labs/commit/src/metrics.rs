@@ -42,14 +42,14 @@ struct HeldLock {
 #[derive(Clone, Copy, Debug, Default)]
 struct PartialTransfer {
     /// Sum of the balance changes applied so far.
-    net: i64,
+    net_delta: i64,
     /// Number of shards whose locks hide the partial state from readers.
     locks: u32,
 }
 
 impl PartialTransfer {
     fn is_imbalanced(self) -> bool {
-        self.net != 0 && self.locks == 0
+        self.net_delta != 0 && self.locks == 0
     }
 }
 
@@ -59,13 +59,13 @@ impl PartialTransfer {
 struct ImbalanceTracker {
     partials: BTreeMap<AttemptId, PartialTransfer>,
     /// Number of transfers that are visibly partial.
-    count: u32,
-    since: Time,
-    total: Duration,
+    visible_count: u32,
+    updated_at: Time,
+    elapsed_imbalanced: Duration,
     /// Combined balance change of the visibly partial transfers.
-    net: i64,
+    net_delta: i64,
     /// Money created or destroyed. Read from node state, because a lost prepare emits no event.
-    permanent: u64,
+    permanent_imbalance: u64,
     series: ImbalanceSeries,
 }
 
@@ -90,7 +90,7 @@ impl ImbalanceSeries {
         while at.0 / self.bucket_width().0 >= Self::MAX_BUCKETS {
             self.doublings += 1;
             self.peaks =
-                self.peaks.chunks(2).map(|two| two.iter().fold(0, |a, b| a.max(*b))).collect();
+                self.peaks.chunks(2).map(|pair| pair.iter().fold(0, |a, b| a.max(*b))).collect();
         }
         if let Some(last) = self.peaks.last_mut() {
             *last = delta.max(*last);
@@ -104,34 +104,37 @@ impl ImbalanceTracker {
     fn update(&mut self, txn: AttemptId, at: Time, update: impl FnOnce(&mut PartialTransfer)) {
         let partial = self.partials.entry(txn).or_default();
         let visible_delta =
-            |partial: &PartialTransfer| if partial.is_imbalanced() { partial.net } else { 0 };
+            |partial: &PartialTransfer| if partial.is_imbalanced() { partial.net_delta } else { 0 };
         let before = visible_delta(partial);
         update(partial);
-        let (after, is_over) = (visible_delta(partial), partial.net == 0 && partial.locks == 0);
-        if is_over {
+        let (after, is_finished) =
+            (visible_delta(partial), partial.net_delta == 0 && partial.locks == 0);
+        if is_finished {
             self.partials.remove(&txn);
         }
         if after != before {
             self.advance_to(at);
-            self.net += after - before;
-            self.count = self.count + u32::from(after != 0) - u32::from(before != 0);
+            self.net_delta += after - before;
+            self.visible_count =
+                self.visible_count + u32::from(after != 0) - u32::from(before != 0);
         }
     }
 
     fn advance_to(&mut self, at: Time) {
-        if at > self.since {
+        if at > self.updated_at {
             self.series.extend_to(at, self.magnitude());
-            (self.total, self.since) = (self.imbalanced_time(at), at);
+            (self.elapsed_imbalanced, self.updated_at) = (self.imbalanced_time(at), at);
         }
     }
 
     fn magnitude(&self) -> u64 {
-        self.net.unsigned_abs().max(self.permanent)
+        self.net_delta.unsigned_abs().max(self.permanent_imbalance)
     }
 
     fn imbalanced_time(&self, now: Time) -> Duration {
-        let is_imbalanced = self.count > 0 || self.permanent > 0;
-        self.total + if is_imbalanced { now.since(self.since) } else { Duration::ZERO }
+        let is_imbalanced = self.visible_count > 0 || self.permanent_imbalance > 0;
+        self.elapsed_imbalanced
+            + if is_imbalanced { now.since(self.updated_at) } else { Duration::ZERO }
     }
 }
 
@@ -147,8 +150,8 @@ pub struct BankMetrics {
     timeouts: u64,
     misrouted: u64,
     /// By migration client: whether its current attempt changes the account's shard.
-    movers: BTreeMap<u32, bool>,
-    relocated: u64,
+    migration_changes_shard: BTreeMap<u32, bool>,
+    migrations: u64,
     pub(super) messages: u64,
     pub(super) forced_writes: u64,
     locks: BTreeMap<(AttemptId, NodeId), HeldLock>,
@@ -175,7 +178,7 @@ impl BankMetrics {
     }
 
     pub(super) fn has_migrations(&self) -> bool {
-        !self.movers.is_empty()
+        !self.migration_changes_shard.is_empty()
     }
 
     #[must_use]
@@ -189,22 +192,22 @@ impl BankMetrics {
     /// emitted all its events.
     pub(super) fn reconcile_with_state(
         &mut self,
-        permanent: u64,
+        permanent_imbalance: u64,
         cluster: &ClusterView<'_, Process>,
     ) {
         let at = cluster.now();
         if !self.imbalance.partials.is_empty() {
             let is_visible = may_be_partly_visible(cluster);
-            let hidden = |imbalance: &ImbalanceTracker| {
+            let find_hidden = |imbalance: &ImbalanceTracker| {
                 imbalance.partials.keys().copied().find(|txn| !is_visible(*txn))
             };
-            while let Some(txn) = hidden(&self.imbalance) {
+            while let Some(txn) = find_hidden(&self.imbalance) {
                 self.imbalance.update(txn, at, |partial| *partial = PartialTransfer::default());
             }
         }
-        if permanent != self.imbalance.permanent {
+        if permanent_imbalance != self.imbalance.permanent_imbalance {
             self.imbalance.advance_to(at);
-            self.imbalance.permanent = permanent;
+            self.imbalance.permanent_imbalance = permanent_imbalance;
         }
     }
 
@@ -256,9 +259,9 @@ impl BankMetrics {
     /// logged lock changes.
     pub fn resync_locks(&mut self, node: NodeId, prepared: &[AttemptId], at: Time) {
         self.waits_for.remove_shard(node);
-        let of_node = self.locks.keys().filter(|(_, holder)| *holder == node);
+        let node_locks = self.locks.keys().filter(|(_, holder)| *holder == node);
         let released: Vec<AttemptId> =
-            of_node.map(|(txn, _)| *txn).filter(|txn| !prepared.contains(txn)).collect();
+            node_locks.map(|(txn, _)| *txn).filter(|txn| !prepared.contains(txn)).collect();
         for txn in released {
             self.unlock(txn, node, at);
         }
@@ -270,7 +273,10 @@ impl BankMetrics {
     /// The node itself or its group; `None` for a superseded leader.
     fn logical_node(&self, node: NodeId) -> Option<NodeId> {
         let Some(&(group, term)) = self.leaders.get(&node) else { return Some(node) };
-        self.leaders.values().all(|&(other_group, other_term)| other_group != group || other_term <= term).then_some(group)
+        self.leaders
+            .values()
+            .all(|&(other_group, other_term)| other_group != group || other_term <= term)
+            .then_some(group)
     }
 
     /// Fills in lock events that the previous leader did not emit.
@@ -292,16 +298,16 @@ impl BankMetrics {
 
     /// The largest amount withdrawn from the shared account that some shard has not heard of.
     #[must_use]
-    pub fn drift(&self) -> u64 {
-        let sold: i64 = self.shares.values().map(|it| it.withdrawn).sum();
+    pub fn unseen_withdrawals(&self) -> u64 {
+        let total_withdrawn: i64 = self.shares.values().map(|it| it.withdrawn).sum();
         self.shares
             .values()
-            .map(|it| sold - it.withdrawn - it.peers_withdrawn)
+            .map(|it| total_withdrawn - it.withdrawn - it.peers_withdrawn)
             .fold(0, i64::max)
             .unsigned_abs()
     }
 
-    fn oversold(&self) -> u64 {
+    fn shared_overdraft(&self) -> u64 {
         self.shares.values().map(|it| it.share + it.net_granted).sum::<i64>().min(0).unsigned_abs()
     }
 
@@ -334,14 +340,14 @@ impl BankMetrics {
         }
     }
 
-    fn longest(
+    fn max_duration(
         &self,
         now: Time,
         select: impl Fn(&HeldLock) -> Option<Time>,
-        ended: Duration,
+        max_finished: Duration,
     ) -> Duration {
         let active = self.locks.values().filter_map(select).map(|since| now.since(since));
-        active.max().unwrap_or_default().max(ended)
+        active.max().unwrap_or_default().max(max_finished)
     }
 }
 
@@ -380,10 +386,10 @@ impl MetricsCollector for BankMetrics {
                 }
                 self.first_in_doubt_event = self.first_in_doubt_event.or(Some(seq));
             }
-            BankEventKind::Applied(delta, _) => {
+            BankEventKind::Applied { delta, .. } => {
                 let unlocked = u32::from(self.unlock(txn, node, at));
                 self.imbalance.update(txn, at, |partial| {
-                    partial.net += delta;
+                    partial.net_delta += delta;
                     partial.locks -= unlocked.min(partial.locks);
                 });
             }
@@ -392,15 +398,15 @@ impl MetricsCollector for BankMetrics {
                 self.imbalance
                     .update(txn, at, |partial| partial.locks -= unlocked.min(partial.locks));
             }
-            BankEventKind::Compensated(delta, _) => {
-                self.imbalance.update(txn, at, |partial| partial.net += delta);
+            BankEventKind::Compensated { delta, .. } => {
+                self.imbalance.update(txn, at, |partial| partial.net_delta += delta);
             }
-            BankEventKind::Requested(it) if txn.is_migration() => {
-                self.movers.insert(txn.client, it.legs.len() > 1);
+            BankEventKind::Requested(transfer) if txn.is_migration() => {
+                self.migration_changes_shard.insert(txn.client, transfer.legs.len() > 1);
             }
             BankEventKind::Completed(outcome, _) if txn.is_migration() => {
-                let changes_shard = self.movers.get(&txn.client) == Some(&true);
-                self.relocated +=
+                let changes_shard = self.migration_changes_shard.get(&txn.client) == Some(&true);
+                self.migrations +=
                     u64::from(changes_shard && *outcome == TransferOutcome::Committed);
             }
             BankEventKind::Completed(outcome, latency) => {
@@ -415,7 +421,7 @@ impl MetricsCollector for BankMetrics {
             BankEventKind::ShareChanged(summary) => {
                 let before = self.shares.insert(node, **summary).map_or(0, |it| it.net_granted);
                 self.imbalance
-                    .update(txn, at, |partial| partial.net += before - summary.net_granted);
+                    .update(txn, at, |partial| partial.net_delta += before - summary.net_granted);
             }
             BankEventKind::BecameLeader(takeover) => self.record_takeover(takeover, at, seq),
             BankEventKind::AuditFailed
@@ -423,8 +429,8 @@ impl MetricsCollector for BankMetrics {
             | BankEventKind::Sequenced(_) => {}
             BankEventKind::Requested(_)
             | BankEventKind::Rejected(_)
-            | BankEventKind::Decided(_)
-            | BankEventKind::HeuristicDecision(_)
+            | BankEventKind::Decided { .. }
+            | BankEventKind::HeuristicDecision { .. }
             | BankEventKind::NothingToResolve => {}
         }
     }
@@ -436,7 +442,7 @@ impl MetricsCollector for BankMetrics {
     ) -> Option<Number> {
         let sum = |select: fn(&Self) -> u64| -> u64 { clusters.clone().map(select).sum() };
         let max_of = |select: &dyn Fn(&Self) -> Duration| {
-            Number::time(clusters.clone().map(|one| select(one).0).max().unwrap_or(0))
+            Number::time(clusters.clone().map(|metrics| select(metrics).0).max().unwrap_or(0))
         };
         let committed = sum(Self::committed);
         let if_committed = |number| (committed > 0).then_some(number);
@@ -448,12 +454,13 @@ impl MetricsCollector for BankMetrics {
             "audit-restarts" => count_if(|it| it.audits_begun > 0, |it| it.audit_restarts),
             "audit-time" => (sum(|it| it.audit_latency.total()) > 0)
                 .then(|| max_of(&|it| it.audit_latency.mean())),
-            "deadlocks" => {
-                count_if(|it| it.waits_for.cycles.is_some(), |it| it.waits_for.cycles.unwrap_or(0))
-            }
-            "stock-drift" => count_if(|it| !it.shares.is_empty(), Self::drift),
-            "oversold" => count_if(|it| !it.shares.is_empty(), Self::oversold),
-            "relocated" => count_if(Self::has_migrations, |it| it.relocated),
+            "deadlocks" => count_if(
+                |it| it.waits_for.deadlock_count.is_some(),
+                |it| it.waits_for.deadlock_count.unwrap_or(0),
+            ),
+            "stock-drift" => count_if(|it| !it.shares.is_empty(), Self::unseen_withdrawals),
+            "oversold" => count_if(|it| !it.shares.is_empty(), Self::shared_overdraft),
+            "relocated" => count_if(Self::has_migrations, |it| it.migrations),
             "misrouted" => count_if(Self::has_migrations, |it| it.misrouted),
             "transferred" => Some(Number::count(committed)),
             "conflicts" => Some(Number::count(sum(|it| it.conflicts))),
@@ -471,10 +478,10 @@ impl MetricsCollector for BankMetrics {
             "p99" => if_committed(max_of(&|it| it.latency.quantile(990))),
             "lock-time" => Some(max_of(&|it| it.lock_time.mean())),
             "longest-lock" => {
-                Some(max_of(&|it| it.longest(now, |lock| Some(lock.since), it.max_lock_time)))
+                Some(max_of(&|it| it.max_duration(now, |lock| Some(lock.since), it.max_lock_time)))
             }
             "in-doubt-time" => Some(max_of(&|it| {
-                it.longest(now, |lock| lock.in_doubt_since, it.max_in_doubt_time)
+                it.max_duration(now, |lock| lock.in_doubt_since, it.max_in_doubt_time)
             })),
             "inconsistent-time" => Some(max_of(&|it| it.imbalance.imbalanced_time(now))),
             "transfer-messages" => {

@@ -23,17 +23,24 @@ const MAX_MIGRATED_BALANCE: i64 = 1 << 32;
 pub enum AccountLocation {
     #[default]
     Initial,
-    At(u8),
+    At {
+        shard: u8,
+    },
     /// If `from` equals `to`, the migration only verifies the location.
-    Outgoing(u8, u8),
-    Incoming(u8),
+    Outgoing {
+        from: u8,
+        to: u8,
+    },
+    Incoming {
+        shard: u8,
+    },
 }
 
 impl Leg {
     /// `None` unless the account leaves its shard.
     pub(super) fn destination(&self) -> Option<u8> {
         match self.location {
-            AccountLocation::Outgoing(from, to) if from != to => Some(to),
+            AccountLocation::Outgoing { from, to } if from != to => Some(to),
             _ => None,
         }
     }
@@ -41,12 +48,12 @@ impl Leg {
 
 /// An unrouted migration request; `route_legs` fills in the source.
 pub(super) fn migration_legs(account: u32, to: u8) -> Rc<[Leg]> {
-    [Leg { account, delta: 0, location: AccountLocation::Outgoing(to, to) }].into()
+    [Leg { account, delta: 0, location: AccountLocation::Outgoing { from: to, to } }].into()
 }
 
 pub(super) fn migration_target(legs: &[Leg]) -> Option<u8> {
     match legs.first()?.location {
-        AccountLocation::Outgoing(_, to) => Some(to),
+        AccountLocation::Outgoing { to, .. } => Some(to),
         _ => None,
     }
 }
@@ -60,17 +67,19 @@ pub(super) fn route_legs(
     let mut routed = Vec::new();
     for leg in legs {
         let cached_shard = cached_shard(leg.account);
-        let AccountLocation::Outgoing(_, to) = leg.location else {
+        let AccountLocation::Outgoing { to, .. } = leg.location else {
             routed.push(Leg {
-                location: cached_shard.map_or(AccountLocation::Initial, AccountLocation::At),
+                location: cached_shard
+                    .map_or(AccountLocation::Initial, |shard| AccountLocation::At { shard }),
                 ..*leg
             });
             continue;
         };
         let from = cached_shard.unwrap_or(settings.initial_shard_index(leg.account) as u8);
-        routed.push(Leg { location: AccountLocation::Outgoing(from, to), ..*leg });
+        routed.push(Leg { location: AccountLocation::Outgoing { from, to }, ..*leg });
         routed.extend(
-            (from != to).then_some(Leg { location: AccountLocation::Incoming(to), ..*leg }),
+            (from != to)
+                .then_some(Leg { location: AccountLocation::Incoming { shard: to }, ..*leg }),
         );
     }
     routed.into()
@@ -86,7 +95,7 @@ fn with_delta(branch: &TxnBranch, delta: i64) -> Rc<TxnBranch> {
 impl DurableState {
     /// Applies the balance change, creating an incoming account or removing an outgoing one.
     pub(super) fn apply_leg(&mut self, leg: &Leg, sign: i64, timestamp: u64) {
-        if let AccountLocation::Incoming(_) = leg.location {
+        if let AccountLocation::Incoming { .. } = leg.location {
             self.forwarding.remove(&leg.account);
             self.accounts.entry(leg.account).or_default();
         }
@@ -117,12 +126,13 @@ impl DurableState {
     pub(super) fn eventual_account_count(&self, is_committed: impl Fn(AttemptId) -> bool) -> i64 {
         let committed =
             self.prepared.iter().filter(|(txn, _)| txn.is_migration() && is_committed(**txn));
-        let gain = |leg: &Leg| match leg.location {
-            AccountLocation::Incoming(_) => 1,
+        let count_delta = |leg: &Leg| match leg.location {
+            AccountLocation::Incoming { .. } => 1,
             _ => -i64::from(leg.destination().is_some()),
         };
-        let gained: i64 = committed.flat_map(|(_, it)| it.branch.legs.iter()).map(gain).sum();
-        self.accounts.len() as i64 + gained
+        let net_incoming: i64 =
+            committed.flat_map(|(_, it)| it.branch.legs.iter()).map(count_delta).sum();
+        self.accounts.len() as i64 + net_incoming
     }
 
     pub(super) fn migrated_balance(&self, txn: AttemptId) -> Option<i64> {
@@ -137,8 +147,8 @@ impl BankNode {
         for leg in &*branch.legs {
             if let Some(to) = self.state.forwarding.get(&leg.account).copied() {
                 self.send(
-                    self.settings.clients,
-                    Message::Redirect(branch.txn, leg.account, to),
+                    self.settings.client_node,
+                    Message::Redirect { txn: branch.txn, account: leg.account, shard_index: to },
                     ctx,
                 );
             }
@@ -158,6 +168,14 @@ impl BankNode {
         {
             destination.branch = with_delta(&destination.branch, balance);
         }
-        self.on_message(from, Message::VoteAt(txn, TransferOutcome::Committed, timestamp), ctx);
+        self.on_message(
+            from,
+            Message::TimestampedVote {
+                txn,
+                outcome: TransferOutcome::Committed,
+                min_commit_ts: timestamp,
+            },
+            ctx,
+        );
     }
 }

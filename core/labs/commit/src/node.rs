@@ -60,7 +60,7 @@ impl BankNode {
         incarnation: Time,
     ) -> Self {
         let mut state = durable.clone();
-        if settings.bugs.contains(&Bug::Amnesia) {
+        if settings.bugs.contains(&Bug::SkipCoordinatorRecovery) {
             state.unacked_commits.clear();
             state.sagas.clear();
             state.sequenced.clear();
@@ -97,7 +97,7 @@ impl BankNode {
         for sequenced in self.state.sequenced.clone().values() {
             self.activate_sequenced(sequenced);
         }
-        if self.settings.protocol.has_shares() {
+        if self.settings.protocol.has_shared_account() {
             self.schedule_gossip(ctx);
             self.emit_share_summary(ctx);
         }
@@ -107,7 +107,7 @@ impl BankNode {
         match input {
             Input::Message { from, message } => self.on_message(from, message, ctx),
             Input::Timer(timer) => self.on_timer(timer, ctx),
-            Input::Request { request: Request::Resolve(commit), .. } => {
+            Input::Request { request: Request::Resolve { commit }, .. } => {
                 self.resolve_heuristically(commit, ctx);
             }
             Input::Request { .. } => {}
@@ -141,7 +141,7 @@ impl BankNode {
         outcome: TransferOutcome,
         ctx: Ctx<'_, '_>,
     ) {
-        self.send(client, Message::Response(txn, outcome, self.incarnation), ctx);
+        self.send(client, Message::Response { txn, outcome, incarnation: self.incarnation }, ctx);
     }
 
     /// Logs a record and counts it as a forced write. Later effects of this step wait until it is
@@ -197,7 +197,13 @@ impl BankNode {
             let local_legs =
                 transfer.legs.iter().filter(|leg| self.settings.shard_of(leg) == *shard);
             let legs = local_legs.copied().collect();
-            let branch = TxnBranch { txn: transfer.txn, legs, decider, shards: all_shards.clone(), start_ts };
+            let branch = TxnBranch {
+                txn: transfer.txn,
+                legs,
+                decider,
+                shards: all_shards.clone(),
+                start_ts,
+            };
             Participant { shard: *shard, branch: Rc::new(branch), has_confirmed: false }
         };
         shards.iter().map(participant).collect()
@@ -257,17 +263,19 @@ impl BankNode {
             self.abort(txn, outcome, ctx);
             return false;
         }
-        let is_new =
-            active.participants.iter().any(|participant| participant.shard == from && !participant.has_confirmed);
+        let is_new = active
+            .participants
+            .iter()
+            .any(|participant| participant.shard == from && !participant.has_confirmed);
         for participant in &mut active.participants {
             participant.has_confirmed |= participant.shard == from;
         }
-        let is_last = active.participants.iter().all(|participant| participant.has_confirmed);
+        let all_voted = active.participants.iter().all(|participant| participant.has_confirmed);
         let is_sequential = self.settings.locking == LockPolicy::Ordered || txn.is_migration();
-        if is_new && !is_last && is_sequential {
+        if is_new && !all_voted && is_sequential {
             self.send_prepares(txn, ctx);
         }
-        is_last
+        all_voted
     }
 
     /// Aborts a transfer if it is still active.
@@ -275,10 +283,10 @@ impl BankNode {
         let Some(active) = self.active.remove(&txn) else { return };
         ctx.cancel_timer(Timer::CoordinatorTimeout(txn));
         for Participant { shard, .. } in active.participants {
-            self.send(shard, Message::Decision(txn, false, 0), ctx);
+            self.send(shard, Message::Decision { txn, commit: false, commit_ts: 0 }, ctx);
         }
         self.respond(active.client, txn, reason, ctx);
-        self.emit(txn, BankEventKind::Decided(false), ctx);
+        self.emit(txn, BankEventKind::Decided { commit: false }, ctx);
     }
 
     fn issue_timestamp(
@@ -295,7 +303,7 @@ impl BankNode {
             // The reservation covering this timestamp may not be durable yet.
             ctx.fence();
         }
-        ctx.send(to, Message::Timestamp(txn, self.last_timestamp, purpose));
+        ctx.send(to, Message::Timestamp { txn, timestamp: self.last_timestamp, purpose });
     }
 
     /// Handles a client request. One addressed to an earlier incarnation must not start afresh: it
@@ -330,19 +338,19 @@ impl BankNode {
 
     pub(super) fn on_message(&mut self, from: NodeId, message: Message, ctx: Ctx<'_, '_>) {
         match message {
-            Message::Transfer(transfer, incarnation) => {
+            Message::Transfer { transfer, incarnation } => {
                 self.on_transfer(from, transfer, incarnation, ctx);
             }
             Message::Vote(txn, outcome) => self.on_vote(from, txn, (outcome, 0), ctx),
-            Message::VoteAt(txn, outcome, timestamp) => {
+            Message::TimestampedVote { txn, outcome, min_commit_ts: timestamp } => {
                 self.on_vote(from, txn, (outcome, timestamp), ctx);
             }
-            Message::MigrationVote(txn, balance, timestamp) => {
+            Message::MigrationVote { txn, balance, min_commit_ts: timestamp } => {
                 self.on_migration_vote(from, txn, (balance, timestamp), ctx);
             }
-            Message::Ack(txn, ok) => match self.settings.protocol {
-                Protocol::Percolator => self.on_percolator_ack(from, txn, ok, ctx),
-                Protocol::Calvin => self.on_calvin_ack(from, txn, ok, ctx),
+            Message::Ack { txn, committed } => match self.settings.protocol {
+                Protocol::Percolator => self.on_percolator_ack(from, txn, committed, ctx),
+                Protocol::Calvin => self.on_calvin_ack(from, txn, committed, ctx),
                 _ => self.on_commit_ack(from, txn, ctx),
             },
             Message::QueryOutcome(txn) => match self.settings.protocol {
@@ -350,7 +358,7 @@ impl BankNode {
                 _ => self.on_outcome_query(from, txn, ctx),
             },
             Message::Prepare(branch) => self.prepare(from, &branch, ctx),
-            Message::Decision(txn, commit, timestamp) => {
+            Message::Decision { txn, commit, commit_ts: timestamp } => {
                 self.on_decision(from, txn, (commit, timestamp), ctx);
             }
             Message::ExecuteStep(branch) => self.execute_step(from, &branch, ctx),
@@ -362,21 +370,23 @@ impl BankNode {
                 self.send_read_positions(from, txn, ctx);
             }
             Message::GetTimestamp(txn, purpose) => self.issue_timestamp(from, txn, purpose, ctx),
-            Message::Timestamp(txn, timestamp, purpose) => {
+            Message::Timestamp { txn, timestamp, purpose } => {
                 // The oracle emits no events, so its reply is counted here.
                 self.unreported_messages += 1;
                 self.on_timestamp(txn, timestamp, purpose, ctx);
             }
             Message::Read(query) => self.on_audit_read(from, *query, ctx),
             Message::Execute(sequenced) => self.enqueue(sequenced, ctx),
-            Message::ReadResult(txn, has_funds) => self.on_read_result(from, txn, has_funds, ctx),
+            Message::ReadResult { txn, has_funds } => {
+                self.on_read_result(from, txn, has_funds, ctx)
+            }
             Message::QueryReadResult(txn) => self.resend_read_result(from, txn, ctx),
             Message::Counters(counters) => self.reconcile(from, *counters, ctx),
-            Message::Response(..)
+            Message::Response { .. }
             | Message::Sum(_)
             | Message::SnapshotTooOld(_)
             | Message::ReadPositions(..) => {}
-            Message::Raft(_) | Message::NewLeader(_) | Message::Redirect(..) => {}
+            Message::Raft(_) | Message::NewLeader(_) | Message::Redirect { .. } => {}
         }
     }
 
@@ -386,10 +396,10 @@ impl BankNode {
             Timer::CoordinatorTimeout(txn) => self.on_coordinator_timeout(txn, ctx),
             Timer::WakeWaiters => self.wake_next_waiter(ctx),
             Timer::Gossip => self.gossip(ctx),
-            Timer::NextTransfer(_)
-            | Timer::Retry(_)
-            | Timer::ClientTimeout(_)
-            | Timer::Audit(_) => {}
+            Timer::NextTransfer { .. }
+            | Timer::Retry { .. }
+            | Timer::ClientTimeout { .. }
+            | Timer::Audit { .. } => {}
             Timer::Raft(_) => {}
         }
     }

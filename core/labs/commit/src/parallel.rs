@@ -48,9 +48,13 @@ impl BankNode {
         ctx.cancel_timer(Timer::CoordinatorTimeout(txn));
         self.respond(active.client, txn, TransferOutcome::Committed, ctx);
         for participant in active.participants {
-            self.send(participant.shard, Message::Decision(txn, true, active.commit_ts), ctx);
+            self.send(
+                participant.shard,
+                Message::Decision { txn, commit: true, commit_ts: active.commit_ts },
+                ctx,
+            );
         }
-        self.emit(txn, BankEventKind::Decided(true), ctx);
+        self.emit(txn, BankEventKind::Decided { commit: true }, ctx);
     }
 
     pub(super) fn on_parallel_timeout(&mut self, txn: AttemptId, ctx: Ctx<'_, '_>) {
@@ -75,7 +79,7 @@ impl BankNode {
             Some(Some(_)) => TransferOutcome::Committed,
             Some(None) => TransferOutcome::Expired,
             None => {
-                self.log_forced(WalRecord::Aborted(txn, true), ctx);
+                self.log_forced(WalRecord::Aborted { txn, keep_outcome: true }, ctx);
                 TransferOutcome::Expired
             }
         };

@@ -16,7 +16,7 @@ const IN_DOUBT_TIMEOUT_PERCENT: u32 = 200;
 
 impl BankNode {
     pub(super) fn conflicting_holder(&self, leg: &Leg) -> Option<AttemptId> {
-        let ignores_locks = self.has_bug(Bug::MoveLocked) && leg.destination().is_some();
+        let ignores_locks = self.has_bug(Bug::MigrateLockedAccount) && leg.destination().is_some();
         self.state.lock_holder(leg.account).filter(|_| !ignores_locks)
     }
 
@@ -28,7 +28,7 @@ impl BankNode {
             }
             let Some(account) = self.state.accounts.get(&leg.account) else {
                 return match leg.location {
-                    AccountLocation::Incoming(_) => None,
+                    AccountLocation::Incoming { .. } => None,
                     _ if self.state.forwarding.contains_key(&leg.account) => {
                         Some(TransferOutcome::AccountMoved)
                     }
@@ -61,7 +61,7 @@ impl BankNode {
         if let Some(reason) = expired.or_else(|| self.rejection_reason(branch)) {
             if self.settings.protocol == Protocol::Parallel {
                 // Other participants act on this no vote, so it must survive a crash.
-                self.log_forced(WalRecord::Aborted(txn, true), ctx);
+                self.log_forced(WalRecord::Aborted { txn, keep_outcome: true }, ctx);
             }
             self.state.mark_seen(txn);
             if reason == TransferOutcome::AccountMoved {
@@ -103,8 +103,8 @@ impl BankNode {
         (commit, timestamp): (bool, u64),
         ctx: Ctx<'_, '_>,
     ) {
-        let finished = self.finish_branch(txn, (commit, timestamp), ctx);
-        let was_prepared = finished.is_some();
+        let finish_event = self.finish_branch(txn, (commit, timestamp), ctx);
+        let was_prepared = finish_event.is_some();
         if commit && !was_prepared {
             ctx.fence();
         } else if !was_prepared {
@@ -121,9 +121,9 @@ impl BankNode {
         if commit && needs_ack {
             // A primary may have aborted in the meantime.
             let committed = was_prepared || self.state.outcomes.get(&txn) != Some(&None);
-            self.send(from, Message::Ack(txn, committed), ctx);
+            self.send(from, Message::Ack { txn, committed }, ctx);
         }
-        if let Some(kind) = finished {
+        if let Some(kind) = finish_event {
             self.emit(txn, kind, ctx);
         }
     }
@@ -142,19 +142,20 @@ impl BankNode {
         self.schedule_wakeup(ctx);
         let keeps_outcome = self.keeps_outcome(&branch, ctx);
         if !commit {
-            self.log_unforced(WalRecord::Aborted(txn, keeps_outcome), ctx);
+            self.log_unforced(WalRecord::Aborted { txn, keep_outcome: keeps_outcome }, ctx);
             return Some(BankEventKind::Aborted);
         }
-        let applied = WalRecord::Committed(txn, timestamp, keeps_outcome);
+        let commit_record =
+            WalRecord::Committed { txn, commit_ts: timestamp, keep_outcome: keeps_outcome };
         let is_secondary = self.settings.protocol == Protocol::Percolator && !keeps_outcome;
         if is_secondary || matches!(self.settings.protocol, Protocol::Parallel | Protocol::Calvin) {
             // No forced write is needed: the prepare record stands until this one is durable.
-            self.log_unforced(applied, ctx);
+            self.log_unforced(commit_record, ctx);
         } else {
-            self.log_forced(applied, ctx);
+            self.log_forced(commit_record, ctx);
         }
         let delta = branch.legs.iter().map(|leg| leg.delta).sum();
-        Some(BankEventKind::Applied(delta, self.state.min_balance(&branch.legs)))
+        Some(BankEventKind::Applied { delta, min_balance: self.state.min_balance(&branch.legs) })
     }
 
     /// Queries the outcome, or aborts if this shard is the Percolator primary.
@@ -190,7 +191,7 @@ impl BankNode {
         let mut finished = Vec::new();
         self.begin_batch();
         for txn in txns {
-            self.emit(txn, BankEventKind::HeuristicDecision(commit), ctx);
+            self.emit(txn, BankEventKind::HeuristicDecision { commit }, ctx);
             finished.extend(self.finish_branch(txn, (commit, 0), ctx).map(|kind| (txn, kind)));
         }
         self.end_batch(ctx);
@@ -230,7 +231,11 @@ impl BankNode {
         self.log_forced(WalRecord::StepApplied(branch.clone()), ctx);
         self.send(from, Message::StepResult(branch.step_id(), TransferOutcome::Committed), ctx);
         let delta = branch.legs.iter().map(|leg| leg.delta).sum();
-        self.emit(txn, BankEventKind::Applied(delta, self.state.min_balance(&branch.legs)), ctx);
+        self.emit(
+            txn,
+            BankEventKind::Applied { delta, min_balance: self.state.min_balance(&branch.legs) },
+            ctx,
+        );
     }
 
     /// Undoes a saga step, or bars it if it has not run. Idempotent.
@@ -242,7 +247,7 @@ impl BankNode {
     ) {
         let txn = branch.txn;
         let status = self.state.saga_steps.get(&branch.step_id()).copied();
-        if status == Some(SagaStepStatus::Compensated) && !self.has_bug(Bug::UndoTwice) {
+        if status == Some(SagaStepStatus::Compensated) && !self.has_bug(Bug::CompensateTwice) {
             ctx.fence();
             return self.send(from, Message::Compensated(branch.step_id()), ctx);
         }
@@ -252,7 +257,10 @@ impl BankNode {
             let delta: i64 = branch.legs.iter().map(|leg| leg.delta).sum();
             self.emit(
                 txn,
-                BankEventKind::Compensated(-delta, self.state.min_balance(&branch.legs)),
+                BankEventKind::Compensated {
+                    delta: -delta,
+                    min_balance: self.state.min_balance(&branch.legs),
+                },
                 ctx,
             );
         }

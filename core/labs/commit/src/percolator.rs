@@ -105,14 +105,14 @@ impl BankNode {
     }
 
     /// Sends the commit to either the primary or the secondaries.
-    fn send_commit(&mut self, txn: AttemptId, primary: bool, ctx: Ctx<'_, '_>) {
+    fn send_commit(&mut self, txn: AttemptId, to_primary: bool, ctx: Ctx<'_, '_>) {
         let Some(active) = self.active.get(&txn) else { return };
         let timestamp = active.commit_ts;
         let shards: Vec<NodeId> =
             active.participants.iter().map(|participant| participant.shard).collect();
-        let recipients = if primary { &shards[..1] } else { &shards[1..] };
+        let recipients = if to_primary { &shards[..1] } else { &shards[1..] };
         for shard in recipients {
-            self.send(*shard, Message::Decision(txn, true, timestamp), ctx);
+            self.send(*shard, Message::Decision { txn, commit: true, commit_ts: timestamp }, ctx);
         }
     }
 
@@ -135,7 +135,7 @@ impl BankNode {
             CoordinatorPhase::CommittingPrimary if is_primary && committed => {
                 self.respond(client, txn, TransferOutcome::Committed, ctx);
                 self.send_commit(txn, false, ctx);
-                self.emit(txn, BankEventKind::Decided(true), ctx);
+                self.emit(txn, BankEventKind::Decided { commit: true }, ctx);
                 ctx.cancel_timer(Timer::CoordinatorTimeout(txn));
                 self.active.remove(&txn);
             }
@@ -165,14 +165,18 @@ impl BankNode {
         let outcome = self.state.outcomes.get(&txn).copied();
         match outcome {
             // Log a rollback so that a delayed prewrite cannot succeed.
-            None => self.log_forced(WalRecord::Aborted(txn, true), ctx),
+            None => self.log_forced(WalRecord::Aborted { txn, keep_outcome: true }, ctx),
             Some(_) => ctx.fence(),
         }
         let timestamp = outcome.flatten();
         let is_shard = from != ctx.id && self.settings.shards.contains(&from);
         let reply = match is_shard {
-            true => Message::Decision(txn, timestamp.is_some(), timestamp.unwrap_or(0)),
-            false => Message::Ack(txn, timestamp.is_some()),
+            true => Message::Decision {
+                txn,
+                commit: timestamp.is_some(),
+                commit_ts: timestamp.unwrap_or(0),
+            },
+            false => Message::Ack { txn, committed: timestamp.is_some() },
         };
         self.send(from, reply, ctx);
     }
@@ -181,7 +185,8 @@ impl BankNode {
         let Some(active) = self.active.get(&txn) else { return };
         match active.phase {
             CoordinatorPhase::QueryingPrimary => {
-                let Some(primary) = active.participants.first().map(|participant| participant.shard)
+                let Some(primary) =
+                    active.participants.first().map(|participant| participant.shard)
                 else {
                     return;
                 };

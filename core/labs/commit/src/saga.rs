@@ -34,7 +34,11 @@ fn order_steps(mut steps: Vec<Participant>) -> Vec<Participant> {
         if !credits.is_empty() {
             let step =
                 |legs: Vec<Leg>| Rc::new(TxnBranch { legs: legs.into(), ..(**branch).clone() });
-            deferred_credits.push(Participant { shard: *shard, branch: step(credits), has_confirmed: false });
+            deferred_credits.push(Participant {
+                shard: *shard,
+                branch: step(credits),
+                has_confirmed: false,
+            });
             *branch = step(debits);
         }
     }
@@ -44,9 +48,13 @@ fn order_steps(mut steps: Vec<Participant>) -> Vec<Participant> {
 
 impl BankNode {
     pub(super) fn begin_saga(&mut self, from: NodeId, transfer: Rc<Transfer>, ctx: Ctx<'_, '_>) {
-        self.log_forced(WalRecord::SagaStarted(from, transfer.clone()), ctx);
+        self.log_forced(WalRecord::SagaStarted { client: from, transfer: transfer.clone() }, ctx);
         let txn = transfer.txn;
-        self.activate_saga(from, transfer, CoordinatorPhase::Executing(0, false));
+        self.activate_saga(
+            from,
+            transfer,
+            CoordinatorPhase::Executing { step_index: 0, is_recovered: false },
+        );
         self.send_current_step(txn, ctx);
     }
 
@@ -60,10 +68,11 @@ impl BankNode {
 
     pub(super) fn recover_sagas(&mut self) {
         for saga in self.state.sagas.clone().values() {
-            let compensating = saga
-                .compensation
-                .map(|(index, reason)| CoordinatorPhase::Compensating(index, reason));
-            let phase = compensating.unwrap_or(CoordinatorPhase::Executing(0, true));
+            let compensating = saga.compensation.map(|(index, reason)| {
+                CoordinatorPhase::Compensating { step_index: index, reason }
+            });
+            let phase = compensating
+                .unwrap_or(CoordinatorPhase::Executing { step_index: 0, is_recovered: true });
             self.activate_saga(saga.client, saga.transfer.clone(), phase);
         }
     }
@@ -71,11 +80,16 @@ impl BankNode {
     fn send_current_step(&mut self, txn: AttemptId, ctx: Ctx<'_, '_>) {
         let Some(active) = self.active.get(&txn) else { return };
         let (index, message): (usize, fn(_) -> Message) = match active.phase {
-            CoordinatorPhase::Compensating(index, _) => (index, Message::Compensate),
-            CoordinatorPhase::Executing(index, _) => (index, Message::ExecuteStep),
+            CoordinatorPhase::Compensating { step_index: index, .. } => {
+                (index, Message::Compensate)
+            }
+            CoordinatorPhase::Executing { step_index: index, .. } => (index, Message::ExecuteStep),
             _ => return,
         };
-        let Some(Participant { shard, branch, .. }) = active.participants.get(index).cloned() else { return };
+        let Some(Participant { shard, branch, .. }) = active.participants.get(index).cloned()
+        else {
+            return;
+        };
         self.send(shard, message(branch), ctx);
         ctx.set_timer(Timer::CoordinatorTimeout(txn), self.settings.timeout);
     }
@@ -83,8 +97,8 @@ impl BankNode {
     fn saga_at_step(&self, step: SagaStepId) -> Option<&ActiveTransfer> {
         let (txn, _) = step;
         let active = self.active.get(&txn)?;
-        let (CoordinatorPhase::Executing(index, _) | CoordinatorPhase::Compensating(index, _)) =
-            active.phase
+        let (CoordinatorPhase::Executing { step_index: index, .. }
+        | CoordinatorPhase::Compensating { step_index: index, .. }) = active.phase
         else {
             return None;
         };
@@ -111,8 +125,8 @@ impl BankNode {
         reason: TransferOutcome,
         ctx: Ctx<'_, '_>,
     ) {
-        self.log_forced(WalRecord::SagaAborted(txn, index, reason), ctx);
-        self.advance_saga(txn, CoordinatorPhase::Compensating(index, reason), ctx);
+        self.log_forced(WalRecord::SagaAborted { txn, step_index: index, reason }, ctx);
+        self.advance_saga(txn, CoordinatorPhase::Compensating { step_index: index, reason }, ctx);
     }
 
     pub(super) fn on_step_result(
@@ -123,7 +137,9 @@ impl BankNode {
     ) {
         let Some(active) = self.saga_at_step(step) else { return };
         let (txn, _) = step;
-        let CoordinatorPhase::Executing(index, is_recovered) = active.phase else { return };
+        let CoordinatorPhase::Executing { step_index: index, is_recovered } = active.phase else {
+            return;
+        };
         match outcome {
             TransferOutcome::Committed if index + 1 == active.participants.len() => {
                 self.end_saga(txn, outcome, ctx);
@@ -136,7 +152,11 @@ impl BankNode {
                     let client = active.client;
                     self.respond(client, txn, outcome, ctx);
                 }
-                self.advance_saga(txn, CoordinatorPhase::Executing(index + 1, is_recovered), ctx);
+                self.advance_saga(
+                    txn,
+                    CoordinatorPhase::Executing { step_index: index + 1, is_recovered },
+                    ctx,
+                );
             }
             _ if index == 0 => self.end_saga(txn, outcome, ctx),
             _ => self.start_compensation(txn, index - 1, outcome, ctx),
@@ -147,9 +167,15 @@ impl BankNode {
         let Some(active) = self.saga_at_step(step) else { return };
         let (txn, _) = step;
         match active.phase {
-            CoordinatorPhase::Compensating(0, reason) => self.end_saga(txn, reason, ctx),
-            CoordinatorPhase::Compensating(index, reason) => {
-                self.advance_saga(txn, CoordinatorPhase::Compensating(index - 1, reason), ctx);
+            CoordinatorPhase::Compensating { step_index: 0, reason } => {
+                self.end_saga(txn, reason, ctx)
+            }
+            CoordinatorPhase::Compensating { step_index: index, reason } => {
+                self.advance_saga(
+                    txn,
+                    CoordinatorPhase::Compensating { step_index: index - 1, reason },
+                    ctx,
+                );
             }
             _ => {}
         }
@@ -161,14 +187,18 @@ impl BankNode {
         // The response need not wait for the end record: replaying the steps yields the same
         // outcome.
         self.respond(active.client, txn, outcome, ctx);
-        self.emit(txn, BankEventKind::Decided(outcome == TransferOutcome::Committed), ctx);
+        self.emit(
+            txn,
+            BankEventKind::Decided { commit: outcome == TransferOutcome::Committed },
+            ctx,
+        );
         self.log_unforced(WalRecord::Ended(txn), ctx);
     }
 
     pub(super) fn on_saga_timeout(&mut self, txn: AttemptId, ctx: Ctx<'_, '_>) {
         let Some(active) = self.active.get(&txn) else { return };
         match active.phase {
-            CoordinatorPhase::Executing(index, false)
+            CoordinatorPhase::Executing { step_index: index, is_recovered: false }
                 if active.participants[index].branch.legs.iter().all(|leg| leg.delta < 0) =>
             {
                 self.start_compensation(txn, index, TransferOutcome::Expired, ctx);

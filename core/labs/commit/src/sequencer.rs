@@ -48,7 +48,7 @@ impl BankNode {
     }
 
     pub(super) fn activate_sequenced(&mut self, sequenced: &SequencedTransfer) {
-        let (transfer, from) = (sequenced.transfer.clone(), self.settings.clients);
+        let (transfer, from) = (sequenced.transfer.clone(), self.settings.client_node);
         let participants = self.split_by_shard(&transfer, None, sequenced.sequence);
         self.active.insert(
             transfer.txn,
@@ -87,7 +87,7 @@ impl BankNode {
             if commit { TransferOutcome::Committed } else { TransferOutcome::InsufficientFunds },
         );
         self.respond(client, txn, outcome, ctx);
-        self.emit(txn, BankEventKind::Decided(commit), ctx);
+        self.emit(txn, BankEventKind::Decided { commit }, ctx);
     }
 
     pub(super) fn on_calvin_ack(

@@ -81,17 +81,17 @@ impl SerializabilityChecker {
             return;
         }
         // A saga may debit and credit one shard in separate steps.
-        if let BankEventKind::Applied(delta, _) = event.kind {
+        if let BankEventKind::Applied { delta, .. } = event.kind {
             retain_step_legs(&mut local_legs, delta);
-        } else if let BankEventKind::Compensated(delta, _) = event.kind {
+        } else if let BankEventKind::Compensated { delta, .. } = event.kind {
             retain_step_legs(&mut local_legs, -delta);
         }
         let accounts: Vec<u32> = local_legs.iter().map(|leg| leg.account).collect();
         let anomaly = match event.kind {
             BankEventKind::Prepared => {
-                self.reads.extend(accounts.iter().map(|it| PreparedRead {
+                self.reads.extend(accounts.iter().map(|account| PreparedRead {
                     txn,
-                    account: *it,
+                    account: *account,
                     overwritten_by: None,
                 }));
                 None
@@ -100,10 +100,10 @@ impl SerializabilityChecker {
                 self.reads.retain(|it| it.txn != txn || !accounts.contains(&it.account));
                 None
             }
-            BankEventKind::Applied(..) => self
+            BankEventKind::Applied { .. } => self
                 .check_lost_update(txn, &accounts)
                 .or_else(|| self.apply(txn, &accounts, leg_count)),
-            BankEventKind::Compensated(..) => self.undo(txn, &accounts),
+            BankEventKind::Compensated { .. } => self.undo(txn, &accounts),
             _ => None,
         };
         self.overflowed = self.partials.len() > MAX_PARTIAL_TRANSFERS;
@@ -111,18 +111,19 @@ impl SerializabilityChecker {
     }
 
     fn check_lost_update(&mut self, txn: AttemptId, accounts: &[u32]) -> Option<String> {
-        let mut lost = None;
+        let mut lost_update = None;
         self.reads.retain_mut(|read| {
             if !accounts.contains(&read.account) {
                 return true;
             }
             if read.txn == txn {
-                lost = lost.or(read.overwritten_by.map(|other| (other, read.account)));
+                lost_update =
+                    lost_update.or(read.overwritten_by.map(|other| (other, read.account)));
             }
             read.overwritten_by.get_or_insert(txn);
             read.txn != txn
         });
-        let (other, account) = lost?;
+        let (other, account) = lost_update?;
         let (current, other, account) = (txn_name(txn), txn_name(other), account + 1);
         Some(format!(
             "{current} used a balance of account {account} that {other} had overwritten (lost \
@@ -138,24 +139,25 @@ impl SerializabilityChecker {
         for account in accounts {
             let previous = current.successors.insert(Successor::Account(*account), this_write);
             if let Some(other) = previous.map(|origin| origin.txn).filter(|other| *other != txn) {
-                let (ours, other, account) = (txn_name(txn), txn_name(other), account + 1);
+                let (name, other, account) = (txn_name(txn), txn_name(other), account + 1);
                 let description =
-                    format!("{ours} precedes {other}, but follows it on account {account} (G1c)");
+                    format!("{name} precedes {other}, but follows it on account {account} (G1c)");
                 current.pending_anomaly.get_or_insert(description);
             }
         }
         current.applied_legs += accounts.len();
         let is_complete = current.applied_legs >= leg_count;
         for (other_txn, other) in self.partials.iter_mut() {
-            let on_account = |it: &u32| other.successors.contains_key(&Successor::Account(*it));
-            let is_on_account = accounts.iter().any(on_account);
-            if other.successors.remove(&Successor::Transfer(txn)).is_none() && !is_on_account {
+            let precedes_account =
+                |it: &u32| other.successors.contains_key(&Successor::Account(*it));
+            let precedes_write = accounts.iter().any(precedes_account);
+            if other.successors.remove(&Successor::Transfer(txn)).is_none() && !precedes_write {
                 continue;
             }
             for (successor, origin) in current.successors.iter() {
-                let first = other.successors.entry(*successor).or_insert(*origin);
-                if first.txn != *other_txn {
-                    *first = (*origin).min(*first);
+                let earliest = other.successors.entry(*successor).or_insert(*origin);
+                if earliest.txn != *other_txn {
+                    *earliest = (*origin).min(*earliest);
                 }
             }
             if is_complete {
@@ -175,7 +177,7 @@ impl SerializabilityChecker {
     /// Records a compensation and checks for aborted reads.
     fn undo(&mut self, txn: AttemptId, accounts: &[u32]) -> Option<String> {
         let mut current = self.partials.remove(&txn)?;
-        let dirty = |other| {
+        let describe_aborted_read = |other| {
             format!(
                 "{} read a step of {} that was later compensated (G1a)",
                 txn_name(other),
@@ -183,11 +185,11 @@ impl SerializabilityChecker {
             )
         };
         if let Some(other) = current.committed_successor {
-            return Some(dirty(other));
+            return Some(describe_aborted_read(other));
         }
         for (other, partial) in self.partials.iter_mut() {
             if current.successors.contains_key(&Successor::Transfer(*other)) {
-                partial.pending_anomaly.get_or_insert_with(|| dirty(*other));
+                partial.pending_anomaly.get_or_insert_with(|| describe_aborted_read(*other));
             }
             partial.successors.retain(|_, origin| origin.txn != txn);
         }
@@ -221,7 +223,7 @@ mod tests {
     /// The history checker is an independent oracle that builds the full dependency graph.
     #[test]
     fn agrees_with_history_checker() {
-        let mut verdicts = [0; 2];
+        let mut verdict_counts = [0; 2];
         for seed in 0..3_000 {
             let mut rng = Rng::derive(seed, 0x7365);
             // Per transfer: the accounts yet to write, and whether each has been read.
@@ -249,21 +251,25 @@ mod tests {
             let mut values = [ABSENT; ACCOUNTS as usize];
             while remaining.iter().any(|it| !it.is_empty()) {
                 let txn_index = rng.below(remaining.len() as u64) as usize;
-                let at = rng.below(remaining[txn_index].len().max(1) as u64) as usize;
+                let position = rng.below(remaining[txn_index].len().max(1) as u64) as usize;
                 // Usually write right after reading, so that lost updates do not mask cycles.
                 for _ in 0..1 + u32::from(rng.below(8) > 0) {
-                    let Some((account, is_read)) = remaining[txn_index].get(at).copied() else {
+                    let Some((account, is_read)) = remaining[txn_index].get(position).copied()
+                    else {
                         break;
                     };
                     let key = history.symbols.intern(&format!("a{account}"));
                     let value = &mut values[account as usize];
                     let (kind, access) = if is_read {
                         *value = history.symbols.intern(&format!("v{txn_index}"));
-                        remaining[txn_index].remove(at);
-                        (BankEventKind::Applied(1, 0), MicroOp::Write(key, *value))
+                        remaining[txn_index].remove(position);
+                        (
+                            BankEventKind::Applied { delta: 1, min_balance: 0 },
+                            MicroOp::Write { key, value: *value },
+                        )
                     } else {
-                        remaining[txn_index][at].1 = true;
-                        (BankEventKind::Prepared, MicroOp::ReadRegister(key, *value))
+                        remaining[txn_index][position].1 = true;
+                        (BankEventKind::Prepared, MicroOp::ReadRegister { key, value: *value })
                     };
                     history.transactions[txn_index].accesses.push(access);
                     let event = BankEvent::without_cost(
@@ -276,16 +282,16 @@ mod tests {
                     }
                 }
             }
-            let is_serial = isolation::check(&history).allows("serializable");
-            assert_eq!(checker.anomaly.is_none(), is_serial, "{seed}: {:?}", checker.anomaly);
-            verdicts[usize::from(is_serial)] += 1;
+            let is_serializable = isolation::check(&history).allows("serializable");
+            assert_eq!(checker.anomaly.is_none(), is_serializable, "{seed}: {:?}", checker.anomaly);
+            verdict_counts[usize::from(is_serializable)] += 1;
         }
-        assert!(verdicts.iter().all(|count| *count > 500), "{verdicts:?}");
+        assert!(verdict_counts.iter().all(|count| *count > 500), "{verdict_counts:?}");
     }
 
     #[test]
     fn agrees_with_history_checker_on_compensated_sagas() {
-        let mut verdicts = [0; 2];
+        let mut verdict_counts = [0; 2];
         for seed in 0..3_000 {
             let mut rng = Rng::derive(seed, 0x7361);
             let (mut checker, mut history) =
@@ -295,15 +301,15 @@ mod tests {
             let mut sagas: Vec<(usize, Vec<(u32, bool)>)> = Vec::new();
             for index in 0..rng.between(2, 5) as u32 {
                 let (first, size) = (rng.below(ACCOUNTS), rng.between(2, 3));
-                let (stride, is_refused) = (rng.between(1, ACCOUNTS - 1), rng.below(3) == 0);
-                let accounts = (0..size - u64::from(is_refused))
-                    .map(|at| ((first + at * stride) % ACCOUNTS) as u32);
-                let back = accounts.clone().filter(|_| is_refused).map(|it| (it, true));
+                let (stride, is_aborted) = (rng.between(1, ACCOUNTS - 1), rng.below(3) == 0);
+                let accounts = (0..size - u64::from(is_aborted))
+                    .map(|position| ((first + position * stride) % ACCOUNTS) as u32);
+                let compensations = accounts.clone().filter(|_| is_aborted).map(|it| (it, true));
                 sagas.push((
                     size as usize,
-                    back.chain(accounts.rev().map(|it| (it, false))).collect(),
+                    compensations.chain(accounts.rev().map(|it| (it, false))).collect(),
                 ));
-                let outcome = if is_refused { TxnOutcome::Aborted } else { TxnOutcome::Committed };
+                let outcome = if is_aborted { TxnOutcome::Aborted } else { TxnOutcome::Committed };
                 let (client, accesses) = (history.symbols.intern(&format!("c{index}")), Vec::new());
                 history.transactions.push(Transaction {
                     client,
@@ -324,17 +330,19 @@ mod tests {
                 if is_compensation {
                     versions.retain(|it| *it != value);
                 } else {
-                    let found =
-                        MicroOp::ReadRegister(key, versions.last().copied().unwrap_or(ABSENT));
+                    let read = MicroOp::ReadRegister {
+                        key,
+                        value: versions.last().copied().unwrap_or(ABSENT),
+                    };
                     history.transactions[txn_index]
                         .accesses
-                        .extend([found, MicroOp::Write(key, value)]);
+                        .extend([read, MicroOp::Write { key, value }]);
                     versions.push(value);
                 }
                 let kind = if is_compensation {
-                    BankEventKind::Compensated(-1, 0)
+                    BankEventKind::Compensated { delta: -1, min_balance: 0 }
                 } else {
-                    BankEventKind::Applied(1, 0)
+                    BankEventKind::Applied { delta: 1, min_balance: 0 }
                 };
                 let event = BankEvent::without_cost(
                     AttemptId { client: txn_index as u32, attempt: 1 },
@@ -342,10 +350,10 @@ mod tests {
                 );
                 checker.observe(0, &event, Vec::from([Leg::new(account, 1)]), sagas[txn_index].0);
             }
-            let is_serial = isolation::check(&history).allows("serializable");
-            assert_eq!(checker.anomaly.is_none(), is_serial, "{seed}: {:?}", checker.anomaly);
-            verdicts[usize::from(is_serial)] += 1;
+            let is_serializable = isolation::check(&history).allows("serializable");
+            assert_eq!(checker.anomaly.is_none(), is_serializable, "{seed}: {:?}", checker.anomaly);
+            verdict_counts[usize::from(is_serializable)] += 1;
         }
-        assert!(verdicts.iter().all(|count| *count > 500), "{verdicts:?}");
+        assert!(verdict_counts.iter().all(|count| *count > 500), "{verdict_counts:?}");
     }
 }

@@ -21,9 +21,9 @@ pub struct BankSettings {
     /// Replicas of each Raft group; empty without replication.
     pub groups: Vec<Vec<NodeId>>,
     /// The node that hosts all clients.
-    pub clients: NodeId,
+    pub client_node: NodeId,
     /// Initial balance of account 1, which `escrow` and `counters` share among all shards.
-    pub stock: i64,
+    pub initial_shared_balance: i64,
     /// Initial sum of all balances.
     pub total: i64,
     pub timeout: Duration,
@@ -44,16 +44,16 @@ impl BankSettings {
     pub fn shard_of(&self, leg: &Leg) -> NodeId {
         match leg.location {
             AccountLocation::Initial => self.initial_shard(leg.account),
-            AccountLocation::At(index)
-            | AccountLocation::Outgoing(index, _)
-            | AccountLocation::Incoming(index) => {
+            AccountLocation::At { shard: index }
+            | AccountLocation::Outgoing { from: index, .. }
+            | AccountLocation::Incoming { shard: index } => {
                 self.shards[usize::from(index) % self.shards.len()]
             }
         }
     }
 
     #[must_use]
-    pub fn payers(&self, legs: &[Leg]) -> Vec<NodeId> {
+    pub fn debited_shards(&self, legs: &[Leg]) -> Vec<NodeId> {
         let debits: Vec<Leg> = legs.iter().filter(|leg| leg.delta < 0).copied().collect();
         self.shards_of(&debits)
     }
@@ -63,7 +63,7 @@ impl BankSettings {
     pub fn shards_of(&self, legs: &[Leg]) -> Vec<NodeId> {
         let mut shards = Vec::new();
         // The shared account is debited on the shard of the credited account.
-        for leg in legs.iter().skip(usize::from(self.protocol.has_shares())) {
+        for leg in legs.iter().skip(usize::from(self.protocol.has_shared_account())) {
             let shard = self.shard_of(leg);
             if !shards.contains(&shard) {
                 shards.push(shard);

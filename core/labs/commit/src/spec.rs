@@ -5,9 +5,9 @@ use super::clock::TimestampSource;
 use super::lock_wait::LockPolicy;
 use alloc::format;
 use alloc::string::String;
-use shardlab_base::{Duration, Time};
 use shardlab_base::text::KeywordDoc;
 use shardlab_base::text::reader::{ParseResult, Reader};
+use shardlab_base::{Duration, Time};
 use shardlab_runtime::lab::CommonConfig;
 
 pub const MAX_SHARDS: u64 = 32;
@@ -50,11 +50,17 @@ pub const PROTOCOLS: &[(Protocol, KeywordDoc)] = &[
     ),
     (
         Protocol::Percolator,
-        ("percolator", "the primary shard's record is the commit point; an oracle issues timestamps"),
+        (
+            "percolator",
+            "the primary shard's record is the commit point; an oracle issues timestamps",
+        ),
     ),
     (
         Protocol::Parallel,
-        ("parallel", "parallel commits; committed once all shards have prepared, with no coordinator log"),
+        (
+            "parallel",
+            "parallel commits; committed once all shards have prepared, with no coordinator log",
+        ),
     ),
     (
         Protocol::Saga,
@@ -81,7 +87,7 @@ pub const PROTOCOLS: &[(Protocol, KeywordDoc)] = &[
 impl Protocol {
     /// Whether account 1 is split across all shards.
     #[must_use]
-    pub fn has_shares(self) -> bool {
+    pub fn has_shared_account(self) -> bool {
         matches!(self, Self::Escrow | Self::Counters)
     }
 
@@ -99,46 +105,46 @@ pub struct Spec {
     pub replicas: u32,
     pub clock: TimestampSource,
     /// Audits read at a timestamp from the oracle or sequencer.
-    pub snapshots: bool,
+    pub snapshot_reads: bool,
     pub auditors: u32,
     pub locking: LockPolicy,
     /// If set, the initial balance of account 1, which every background transfer then debits.
-    pub stock: Option<i64>,
+    pub initial_shared_balance: Option<i64>,
     pub accounts: u32,
     /// Initial balance of each account.
     pub balance: i64,
     /// Number of background transfer clients.
     pub clients: u32,
     /// Number of background clients that migrate accounts.
-    pub movers: u32,
+    pub migration_clients: u32,
     /// A transfer touches one account per shard; 1 means two accounts on one shard.
     pub shards_per_txn: u32,
     pub first_shard_coordinates: bool,
     pub client_coordinates: bool,
     /// The background workload stops at this time.
-    pub until: Time,
+    pub workload_end: Time,
 }
 
 impl Default for Spec {
     fn default() -> Self {
-        let (protocol, until) = (Protocol::default(), Time::NEVER);
+        let (protocol, workload_end) = (Protocol::default(), Time::NEVER);
         Self {
             protocol,
             shards: 3,
             replicas: 1,
             clock: TimestampSource::Oracle,
-            snapshots: false,
+            snapshot_reads: false,
             auditors: 0,
             locking: LockPolicy::NoWait,
-            stock: None,
+            initial_shared_balance: None,
             accounts: 12,
             balance: 100,
             clients: 0,
-            movers: 0,
+            migration_clients: 0,
             shards_per_txn: 2,
             first_shard_coordinates: false,
             client_coordinates: false,
-            until,
+            workload_end,
         }
     }
 }
@@ -147,12 +153,14 @@ impl Spec {
     /// Whether there is a dedicated coordinator node.
     #[must_use]
     pub fn has_coordinator(&self) -> bool {
-        !self.first_shard_coordinates && !self.client_coordinates && !self.protocol.has_shares()
+        !self.first_shard_coordinates
+            && !self.client_coordinates
+            && !self.protocol.has_shared_account()
     }
 
     #[must_use]
     pub fn has_oracle(&self) -> bool {
-        let for_audits = self.protocol == Protocol::TwoPhase && self.snapshots;
+        let for_audits = self.protocol == Protocol::TwoPhase && self.snapshot_reads;
         self.clock == TimestampSource::Oracle
             && (self.protocol == Protocol::Percolator || for_audits)
     }
@@ -180,47 +188,54 @@ impl Spec {
             TimestampSource::CommitWait(_) if !supports_timestamps => {
                 "`commit-wait` requires `two-phase` or `percolator`"
             }
-            TimestampSource::CommitWait(bound) if bound.0 >= node_timeout.0 / 4 => {
+            TimestampSource::CommitWait(max_offset) if max_offset.0 >= node_timeout.0 / 4 => {
                 "the timeout must exceed four times the `commit-wait` clock error"
             }
-            TimestampSource::Oracle if self.snapshots && is_parallel => {
+            TimestampSource::Oracle if self.snapshot_reads && is_parallel => {
                 "`parallel` has no timestamp oracle; use `hybrid 5ms` for snapshot reads"
             }
-            TimestampSource::Oracle if self.snapshots && !supports_timestamps && !is_calvin => {
+            TimestampSource::Oracle
+                if self.snapshot_reads && !supports_timestamps && !is_calvin =>
+            {
                 "`snapshot-reads` requires `two-phase`, `percolator`, `parallel` or `calvin`"
             }
             _ if self.locking != LockPolicy::NoWait && self.protocol != Protocol::TwoPhase => {
                 "`lock-wait` and `lock-order` require `two-phase`"
             }
-            _ if self.movers > 0 && self.protocol != Protocol::TwoPhase => MIGRATION_UNSUPPORTED,
+            _ if self.migration_clients > 0 && self.protocol != Protocol::TwoPhase => {
+                MIGRATION_UNSUPPORTED
+            }
             _ if self.client_coordinates
-                && (self.first_shard_coordinates || self.protocol.has_shares()) =>
+                && (self.first_shard_coordinates || self.protocol.has_shared_account()) =>
             {
                 "`client-coordinated` cannot be combined with `shard-coordinated`, `escrow` or `counters`"
             }
             _ if self.shards_per_txn == 1 && self.accounts < 2 * self.shards => {
                 "`across 1` requires at least two accounts per shard"
             }
-            _ if is_calvin && !self.has_coordinator() => "`calvin` requires a dedicated sequencer; remove `shard-coordinated` or `client-coordinated`",
+            _ if is_calvin && !self.has_coordinator() => {
+                "`calvin` requires a dedicated sequencer; remove `shard-coordinated` or `client-coordinated`"
+            }
             _ => return None,
         })
     }
 
     /// Returns false if the next option is not about timestamps, locking or `stock`.
     fn parse_concurrency_option(&mut self, reader: &mut Reader<'_, '_>) -> ParseResult<bool> {
-        const BOUND: &str = "a maximum clock error";
+        const EXPECTED_CLOCK_ERROR: &str = "a maximum clock error";
         if reader.accept("snapshot-reads") {
-            self.snapshots = true;
+            self.snapshot_reads = true;
         } else if reader.accept("hybrid") {
-            self.clock = TimestampSource::Hybrid(reader.duration(BOUND)?);
+            self.clock = TimestampSource::Hybrid(reader.duration(EXPECTED_CLOCK_ERROR)?);
         } else if reader.accept("commit-wait") {
-            self.clock = TimestampSource::CommitWait(reader.duration(BOUND)?);
+            self.clock = TimestampSource::CommitWait(reader.duration(EXPECTED_CLOCK_ERROR)?);
         } else if reader.accept("lock-wait") {
             self.locking = LockPolicy::Wait;
         } else if reader.accept("lock-order") {
             self.locking = LockPolicy::Ordered;
         } else if reader.accept("stock") {
-            self.stock = Some(reader.count("an initial balance", 0, MAX_INITIAL_BALANCE)? as i64);
+            self.initial_shared_balance =
+                Some(reader.count("an initial balance", 0, MAX_INITIAL_BALANCE)? as i64);
         } else {
             return Ok(false);
         }
@@ -241,7 +256,7 @@ impl Spec {
             if previous != next_word
                 && reader.line().tokens[..reader.position()]
                     .windows(2)
-                    .any(|it| (it[0].raw, it[1].raw) == (previous, ","))
+                    .any(|pair| (pair[0].raw, pair[1].raw) == (previous, ","))
             {
                 reader.warn(format!(
                     "`{next_word}` overrides `{previous}`; declare one bank per protocol to \
@@ -265,12 +280,11 @@ impl Spec {
             return Ok(());
         }
         if reader.accept("until") {
-            self.until = Time(reader.duration("a workload end time")?.0);
+            self.workload_end = Time(reader.duration("a workload end time")?.0);
             return Ok(());
         }
         if reader.accept("across") {
-            self.shards_per_txn =
-                reader.count("a shard count", 1, MAX_SHARDS_PER_TXN)? as u32;
+            self.shards_per_txn = reader.count("a shard count", 1, MAX_SHARDS_PER_TXN)? as u32;
             return Ok(());
         }
         if common.parse_timeout(reader)? {
@@ -292,7 +306,8 @@ impl Spec {
                 self.auditors = reader.count("an auditor count", 1, MAX_AUDITORS)? as u32;
             }
             "mover" | "movers" => {
-                self.movers = reader.count("a migration client count", 1, MAX_MIGRATION_CLIENTS)? as u32;
+                self.migration_clients =
+                    reader.count("a migration client count", 1, MAX_MIGRATION_CLIENTS)? as u32;
             }
             "client" | "clients" => {
                 self.clients = reader.count("a client count", 1, MAX_CLIENTS)? as u32;
@@ -302,7 +317,8 @@ impl Spec {
                 self.accounts = accounts as u32;
                 reader.next_token();
                 if reader.accept("=") {
-                    self.balance = reader.count("an initial balance", 0, MAX_INITIAL_BALANCE)? as i64;
+                    self.balance =
+                        reader.count("an initial balance", 0, MAX_INITIAL_BALANCE)? as i64;
                 }
                 return Ok(());
             }

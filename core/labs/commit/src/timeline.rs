@@ -2,7 +2,7 @@
 //! start.
 
 use super::display;
-use super::fact::BankView;
+use super::inspect::BankView;
 use super::message::{BankEventKind, TransferOutcome};
 use super::metrics::TransferTimeline;
 use alloc::format;
@@ -28,7 +28,7 @@ pub struct TransferView {
     pub summary: String,
     /// Time until the last participant finished, or until now.
     pub duration: Duration,
-    pub decided: Option<Duration>,
+    pub decided_at: Option<Duration>,
     pub lanes: Vec<ParticipantLane>,
 }
 
@@ -36,7 +36,7 @@ pub struct TransferView {
 pub struct ParticipantLane {
     pub name: String,
     /// The interval in which locks were held; ends now if they still are.
-    pub locked: Option<(Duration, Duration)>,
+    pub lock_interval: Option<(Duration, Duration)>,
     /// When the branch was compensated, or else applied.
     pub applied_at: Option<Duration>,
     pub was_in_doubt: bool,
@@ -54,41 +54,45 @@ fn lane(
     let time_of = |predicate: fn(&BankEventKind) -> bool| {
         node_steps().rfind(|step| predicate(&step.kind)).map(|step| step.at.since(start))
     };
-    let prepared = time_of(|kind| matches!(kind, BankEventKind::Prepared));
-    let applied = time_of(|kind| matches!(kind, BankEventKind::Applied(..)));
-    let aborted = time_of(|kind| matches!(kind, BankEventKind::Aborted));
-    let compensated = time_of(|kind| matches!(kind, BankEventKind::Compensated(..)));
+    let prepared_at = time_of(|kind| matches!(kind, BankEventKind::Prepared));
+    let applied_at = time_of(|kind| matches!(kind, BankEventKind::Applied { .. }));
+    let aborted_at = time_of(|kind| matches!(kind, BankEventKind::Aborted));
+    let compensated_at = time_of(|kind| matches!(kind, BankEventKind::Compensated { .. }));
     let was_in_doubt = time_of(|kind| matches!(kind, BankEventKind::InDoubt)).is_some();
     let rejection = node_steps().find_map(|step| match step.kind {
         BankEventKind::Rejected(reason) => Some(reason),
         _ => None,
     });
-    let taken_over = time_of(|kind| matches!(kind, BankEventKind::BecameLeader(_)));
+    let failover_at = time_of(|kind| matches!(kind, BankEventKind::BecameLeader(_)));
     let holder = node_steps().rev().find_map(|step| match step.kind {
         BankEventKind::LockWait(holder) => Some(holder),
         _ => None,
     });
     let is_sequenced =
         timeline.steps.iter().any(|step| matches!(step.kind, BankEventKind::Sequenced(_)));
-    let until = applied.or(aborted).or(taken_over).unwrap_or_else(|| now.since(start));
-    let locked = prepared.map(|from| (from, until));
-    let locked_for = locked.map(|(from, until)| Duration(until.0.saturating_sub(from.0)));
+    let until = applied_at.or(aborted_at).or(failover_at).unwrap_or_else(|| now.since(start));
+    let lock_interval = prepared_at.map(|from| (from, until));
+    let locked_for = lock_interval.map(|(from, until)| Duration(until.0.saturating_sub(from.0)));
     let summary = match (rejection, locked_for) {
         (Some(reason), _) => format!("voted {}", display::vote(reason)),
-        (None, Some(Duration::ZERO)) if applied.is_some() => String::from("applied in sequence order"),
-        (None, Some(locked_for)) if applied.is_some() => {
+        (None, Some(Duration::ZERO)) if applied_at.is_some() => {
+            String::from("applied in sequence order")
+        }
+        (None, Some(locked_for)) if applied_at.is_some() => {
             format!("voted yes; locked for {locked_for}, then committed")
         }
-        (None, Some(locked_for)) if aborted.is_some() => {
+        (None, Some(locked_for)) if aborted_at.is_some() => {
             format!("voted yes; locked for {locked_for}, then aborted")
         }
-        (None, Some(_)) if taken_over.is_some() => String::from("voted yes; resolved during failover"),
+        (None, Some(_)) if failover_at.is_some() => {
+            String::from("voted yes; resolved during failover")
+        }
         (None, Some(locked_for)) if was_in_doubt => {
             format!("voted yes; in doubt, locked for {locked_for} so far")
         }
         (None, Some(locked_for)) => format!("voted yes; locked for {locked_for} so far"),
-        (None, None) if compensated.is_some() => String::from("applied, then compensated"),
-        (None, None) if applied.is_some() => String::from("applied without locking"),
+        (None, None) if compensated_at.is_some() => String::from("applied, then compensated"),
+        (None, None) if applied_at.is_some() => String::from("applied without locking"),
         (None, None) if is_sequenced => String::from("sequenced, not yet executed"),
         (None, None) => match holder {
             Some(holder) => format!("waiting for a lock held by {}", display::txn_name(holder)),
@@ -97,8 +101,8 @@ fn lane(
     };
     ParticipantLane {
         name: nodes.name(node),
-        locked,
-        applied_at: compensated.or(applied),
+        lock_interval,
+        applied_at: compensated_at.or(applied_at),
         was_in_doubt,
         summary,
     }
@@ -113,38 +117,41 @@ impl TransferView {
         nodes: &NodeTable,
     ) -> Self {
         let start = timeline.steps.first().map_or(now, |step| step.at);
-        let ended = timeline.steps.iter().find_map(|step| match step.kind {
-            BankEventKind::Completed(end, duration) => Some((end, duration)),
+        let completion = timeline.steps.iter().find_map(|step| match step.kind {
+            BankEventKind::Completed(outcome, duration) => Some((outcome, duration)),
             _ => None,
         });
-        let state = match ended {
+        let state = match completion {
             None => TransferStatus::InFlight,
             Some((TransferOutcome::Committed, _)) => TransferStatus::Committed,
             Some((TransferOutcome::Unknown, _)) => TransferStatus::Unknown,
             Some(_) => TransferStatus::Aborted,
         };
-        let summary = match ended {
+        let summary = match completion {
             None => String::from("in flight"),
             Some((outcome, duration)) => format!("{} after {duration}", display::outcome(outcome)),
         };
-        let decided =
-            timeline.steps.iter().find(|step| matches!(step.kind, BankEventKind::Decided(_)));
+        let decision =
+            timeline.steps.iter().find(|step| matches!(step.kind, BankEventKind::Decided { .. }));
         let lanes: Vec<ParticipantLane> =
             shards.iter().map(|shard| lane(timeline, *shard, start, now, nodes)).collect();
-        let is_open = |lane: &ParticipantLane| {
-            lane.locked.is_some_and(|(_, until)| until == now.since(start))
+        let holds_locks = |lane: &ParticipantLane| {
+            lane.lock_interval.is_some_and(|(_, until)| until == now.since(start))
                 && lane.applied_at.is_none()
         };
         let last = timeline.steps.last().map_or(now, |step| step.at);
-        let end =
-            if lanes.iter().any(is_open) || state == TransferStatus::InFlight { now } else { last };
+        let end = if lanes.iter().any(holds_locks) || state == TransferStatus::InFlight {
+            now
+        } else {
+            last
+        };
         Self {
             name: display::txn_name(timeline.transfer.txn),
             description: display::legs(&timeline.transfer.legs),
             state,
             summary,
             duration: end.since(start),
-            decided: decided.map(|step| step.at.since(start)),
+            decided_at: decision.map(|step| step.at.since(start)),
             lanes,
         }
     }
@@ -158,21 +165,23 @@ impl BankView {
         let in_doubt = accounts().filter(|account| account.in_doubt).count();
         let imbalance = match self.observed_total - self.total {
             0 => String::new(),
-            more if more > 0 => format!(" The observed total is {more} too high."),
-            less => format!(" The observed total is {} too low.", -less),
+            surplus if surplus > 0 => format!(" The observed total is {surplus} too high."),
+            deficit => format!(" The observed total is {} too low.", -deficit),
         };
         let lock_summary = match (locked, in_doubt) {
             (0, _) => String::from("No account is locked."),
             (count, 0) => format!("Locked accounts: {count}."),
             (count, in_doubt) => format!("Locked accounts: {count}, of which {in_doubt} in doubt."),
         };
-        match (&self.deadlock, self.stock) {
+        match (&self.deadlock, self.shared_account) {
             (Some([one, other]), _) => format!("Deadlock: {one} and {other} wait for each other."),
-            (_, Some((left, 0))) => {
-                format!("Account 1 holds {left}; all shards agree.{imbalance}")
+            (_, Some((balance, 0))) => {
+                format!("Account 1 holds {balance}; all shards agree.{imbalance}")
             }
-            (_, Some((left, drift))) => {
-                format!("Account 1 holds {left}; a shard overestimates it by {drift}.{imbalance}")
+            (_, Some((balance, unseen_withdrawals))) => {
+                format!(
+                    "Account 1 holds {balance}; a shard overestimates it by {unseen_withdrawals}.{imbalance}"
+                )
             }
             (None, None) => format!("{lock_summary}{imbalance}"),
         }
@@ -181,8 +190,8 @@ impl BankView {
     /// Describes the last audit and returns whether it found the correct total.
     #[must_use]
     pub fn audit_summary(&self) -> Option<(String, bool)> {
-        let subtotals: Vec<String> = self.audit.iter().map(ToString::to_string).collect();
-        let (sum, total) = (self.audit.iter().sum::<i64>(), self.total);
+        let subtotals: Vec<String> = self.audit_subtotals.iter().map(ToString::to_string).collect();
+        let (sum, total) = (self.audit_subtotals.iter().sum::<i64>(), self.total);
         let mismatch = if sum == total { String::new() } else { format!(", not {total}") };
         let summary = format!("The last audit found {} = {sum}{mismatch}.", subtotals.join(" + "));
         (!subtotals.is_empty()).then_some((summary, sum == total))

@@ -47,7 +47,7 @@ impl BankNode {
         if !reply_before_logging {
             self.broadcast_commit(txn, timestamp, active.client, &shards, ctx);
         }
-        self.emit(txn, BankEventKind::Decided(true), ctx);
+        self.emit(txn, BankEventKind::Decided { commit: true }, ctx);
         ctx.set_timer(Timer::CoordinatorTimeout(txn), self.settings.timeout);
         if self.has_bug(Bug::ForgetCommit) {
             self.log_unforced(WalRecord::Ended(txn), ctx);
@@ -64,7 +64,7 @@ impl BankNode {
     ) {
         self.respond(client, txn, TransferOutcome::Committed, ctx);
         for shard in shards {
-            self.send(*shard, Message::Decision(txn, true, timestamp), ctx);
+            self.send(*shard, Message::Decision { txn, commit: true, commit_ts: timestamp }, ctx);
         }
     }
 
@@ -85,7 +85,15 @@ impl BankNode {
         let timestamp = self.state.unacked_commits.get(&txn).map(|(_, commit_ts)| *commit_ts);
         // The commit record may not be durable yet.
         ctx.fence();
-        self.send(from, Message::Decision(txn, timestamp.is_some(), timestamp.unwrap_or(0)), ctx);
+        self.send(
+            from,
+            Message::Decision {
+                txn,
+                commit: timestamp.is_some(),
+                commit_ts: timestamp.unwrap_or(0),
+            },
+            ctx,
+        );
     }
 
     /// Aborts if votes are missing; resends the commit if acknowledgments are.
@@ -97,7 +105,7 @@ impl BankNode {
         ctx.set_timer(Timer::CoordinatorTimeout(txn), self.settings.timeout);
         ctx.fence();
         for shard in &*shards {
-            self.send(*shard, Message::Decision(txn, true, timestamp), ctx);
+            self.send(*shard, Message::Decision { txn, commit: true, commit_ts: timestamp }, ctx);
         }
     }
 }

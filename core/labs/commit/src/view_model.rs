@@ -2,7 +2,7 @@
 
 use crate::Process;
 use crate::cost::TransferCost;
-use crate::fact::{self, BankView};
+use crate::inspect::{self, BankView};
 use alloc::string::String;
 use alloc::vec::Vec;
 use serde::Serialize;
@@ -23,7 +23,7 @@ pub struct Imbalance {
 /// The current accounts, locks and recent transfers of a bank.
 #[must_use]
 pub fn bank(session: &Session, cluster: usize) -> Option<BankView> {
-    fact::bank(session.cluster_view::<Process>(cluster)?)
+    inspect::bank(session.cluster_view::<Process>(cluster)?)
 }
 
 /// The imbalance of every bank over the computed part of the run.

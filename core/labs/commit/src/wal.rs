@@ -109,17 +109,31 @@ impl Hash for WalEntry {
 pub enum WalRecord {
     Prepared(PreparedTxn),
     /// A participant committed. `keep_outcome` retains the outcome for queries by other nodes.
-    Committed(AttemptId, u64, bool),
+    Committed {
+        txn: AttemptId,
+        commit_ts: u64,
+        keep_outcome: bool,
+    },
     /// A participant aborted, or will never prepare.
-    Aborted(AttemptId, bool),
+    Aborted {
+        txn: AttemptId,
+        keep_outcome: bool,
+    },
     StepApplied(Rc<TxnBranch>),
     /// A saga step was compensated, or barred from ever running.
     StepCompensated(Rc<TxnBranch>),
     /// The coordinator's commit point: participants and commit timestamp.
     CommitDecision(AttemptId, Rc<(Rc<[NodeId]>, u64)>),
-    SagaStarted(NodeId, Rc<Transfer>),
+    SagaStarted {
+        client: NodeId,
+        transfer: Rc<Transfer>,
+    },
     /// A saga failed; compensation runs backward from `step_index`.
-    SagaAborted(AttemptId, usize, TransferOutcome),
+    SagaAborted {
+        txn: AttemptId,
+        step_index: usize,
+        reason: TransferOutcome,
+    },
     /// The coordinator's end record, after which it forgets the transfer.
     Ended(AttemptId),
     /// An oracle's reservation limit, or a shard's highest read timestamp.
@@ -129,7 +143,10 @@ pub enum WalRecord {
     Queued(Rc<SequencedTransfer>),
     /// A withdrawal from this shard's share of the shared account.
     Withdrawn(Rc<Transfer>),
-    Reconciled(NodeId, Rc<PeerCounters>),
+    Reconciled {
+        peer: NodeId,
+        counters: Rc<PeerCounters>,
+    },
     /// Several records written atomically.
     Batch(Rc<[Self]>),
 }
@@ -140,16 +157,16 @@ impl WalRecord {
         let entries = match self {
             Self::Prepared(prepared) => prepared.branch.legs.len(),
             Self::StepApplied(branch) | Self::StepCompensated(branch) => branch.legs.len(),
-            Self::SagaStarted(_, transfer) | Self::Withdrawn(transfer) => transfer.legs.len(),
+            Self::SagaStarted { transfer, .. } | Self::Withdrawn(transfer) => transfer.legs.len(),
             Self::Sequenced(sequenced) | Self::Queued(sequenced) => sequenced.transfer.legs.len(),
             Self::CommitDecision(_, commit) => commit.0.len(),
-            Self::Batch(all) => return all.iter().map(Self::bytes).sum(),
-            Self::Committed(..)
-            | Self::Aborted(..)
-            | Self::SagaAborted(..)
+            Self::Batch(records) => return records.iter().map(Self::bytes).sum(),
+            Self::Committed { .. }
+            | Self::Aborted { .. }
+            | Self::SagaAborted { .. }
             | Self::Ended(_)
             | Self::MaxTimestamp(_)
-            | Self::Reconciled(..) => 0,
+            | Self::Reconciled { .. } => 0,
         };
         HEADER_BYTES + entries as u64 * ACCOUNT_BYTES
     }
@@ -171,7 +188,7 @@ impl DurableState {
                 self.mark_seen(prepared.branch.txn);
                 self.prepared.insert(prepared.branch.txn, prepared.clone());
             }
-            WalRecord::Committed(txn, timestamp, keep_outcome) => {
+            WalRecord::Committed { txn, commit_ts: timestamp, keep_outcome } => {
                 self.queue.retain(|it| it.transfer.txn != *txn);
                 if let Some(prepared) = self.prepared.remove(txn) {
                     self.apply_legs(&prepared.branch.legs, 1, *timestamp);
@@ -180,7 +197,7 @@ impl DurableState {
                     self.outcomes.insert(*txn, Some(*timestamp));
                 }
             }
-            WalRecord::Aborted(txn, keep_outcome) => {
+            WalRecord::Aborted { txn, keep_outcome } => {
                 self.queue.retain(|it| it.transfer.txn != *txn);
                 self.mark_seen(*txn);
                 self.prepared.remove(txn);
@@ -202,13 +219,13 @@ impl DurableState {
                 self.try_begin(*txn);
                 self.unacked_commits.insert(*txn, (**commit).clone());
             }
-            WalRecord::SagaStarted(client, transfer) => {
+            WalRecord::SagaStarted { client, transfer } => {
                 self.try_begin(transfer.txn);
                 let saga =
                     SagaState { client: *client, transfer: transfer.clone(), compensation: None };
                 self.sagas.insert(transfer.txn, saga);
             }
-            WalRecord::SagaAborted(txn, step, reason) => {
+            WalRecord::SagaAborted { txn, step_index: step, reason } => {
                 if let Some(saga) = self.sagas.get_mut(txn) {
                     saga.compensation = Some((*step, *reason));
                 }
@@ -236,7 +253,7 @@ impl DurableState {
                 self.apply_legs(&transfer.legs, 1, 0);
                 self.withdrawn += transfer.legs.last().map_or(0, |leg| leg.delta);
             }
-            WalRecord::Reconciled(shard, peer) => {
+            WalRecord::Reconciled { peer: shard, counters: peer } => {
                 let previous = self.peers.insert(*shard, **peer).unwrap_or_default();
                 self.adjust_balance(
                     SHARED_ACCOUNT,
@@ -244,7 +261,7 @@ impl DurableState {
                     0,
                 );
             }
-            WalRecord::Batch(all) => all.iter().for_each(|record| self.apply(record)),
+            WalRecord::Batch(records) => records.iter().for_each(|record| self.apply(record)),
         }
     }
 
@@ -315,8 +332,9 @@ impl DurableState {
 
     #[must_use]
     pub fn lock_holder(&self, account: u32) -> Option<AttemptId> {
-        let mut all = self.prepared.values().map(|prepared| &prepared.branch);
-        all.find(|branch| branch.legs.iter().any(|leg| leg.account == account))
+        let mut branches = self.prepared.values().map(|prepared| &prepared.branch);
+        branches
+            .find(|branch| branch.legs.iter().any(|leg| leg.account == account))
             .map(|branch| branch.txn)
     }
 

@@ -56,8 +56,8 @@ impl Setup for Spec {
         reader: &mut Reader<'_, '_>,
         others: impl Iterator<Item = &'s Self>,
     ) -> ParseResult<()> {
-        let requested: u64 = others.map(|other| u64::from(other.count)).sum();
-        if requested + u64::from(self.count) > MAX_IDS {
+        let requested: u64 = others.map(|other| u64::from(other.request_count)).sum();
+        if requested + u64::from(self.request_count) > MAX_IDS {
             return reader.fail(format!("a scenario may request at most {MAX_IDS} IDs in total"));
         }
         Ok(())
@@ -65,22 +65,23 @@ impl Setup for Spec {
 
     fn completions(preceding: &[&str]) -> Vec<KeywordDoc> {
         match preceding {
-            [] => spec::kinds().to_vec(),
-            [name] if name.ends_with(':') => spec::kinds().to_vec(),
+            [] => spec::schemes().to_vec(),
+            [name] if name.ends_with(':') => spec::schemes().to_vec(),
             [.., "backwards"] => spec::regression_policies().to_vec(),
             _ => Vec::new(),
         }
     }
 
     fn chapters() -> Vec<ReferenceSection> {
-        let line = |(word, _)| format!("ids      a: {word}, 3 nodes, 1000/s each, 10000 ids");
-        Vec::from([ReferenceSection::new("ID schemes", &spec::kinds(), line)])
+        let example =
+            |(scheme, _)| format!("ids      a: {scheme}, 3 nodes, 1000/s each, 10000 ids");
+        Vec::from([ReferenceSection::new("ID schemes", &spec::schemes(), example)])
     }
 
     fn build(&self, builder: &mut Builder<'_, Process>) {
-        for number in 1..=self.nodes {
-            let node = builder.register_node(&format!("n{number}"), Role::IdGenerator);
-            builder.install(node, Rc::new(self.node_config(number)));
+        for worker_id in 1..=self.nodes {
+            let node = builder.register_node(&format!("n{worker_id}"), Role::IdGenerator);
+            builder.install(node, Rc::new(self.node_config(worker_id)));
         }
     }
 

@@ -15,7 +15,7 @@ pub fn message(message: &Message, _: &NodeTable) -> String {
 #[must_use]
 pub fn timer(timer: Timer) -> &'static str {
     match timer {
-        Timer::Next => "next ID batch",
+        Timer::NextBatch => "next ID batch",
     }
 }
 
@@ -29,13 +29,16 @@ pub fn event(event: &GeneratorEvent, _: &NodeTable) -> EventDescription {
     match event {
         GeneratorEvent::Generated(batch) => {
             let text = match batch.ids.as_slice() {
-                [] => format!("generated no IDs: {} rejected, {} deferred", batch.rejected, batch.waits),
-                [id] => format!("generated {}", batch.kind.format(*id)),
+                [] => format!(
+                    "generated no IDs: {} rejected, {} deferred",
+                    batch.rejected, batch.deferred
+                ),
+                [id] => format!("generated {}", batch.scheme.format(*id)),
                 [first, .., last] => format!(
                     "generated {} IDs, {} to {}",
                     batch.ids.len(),
-                    batch.kind.format(*first),
-                    batch.kind.format(*last)
+                    batch.scheme.format(*first),
+                    batch.scheme.format(*last)
                 ),
             };
             EventDescription::new(TimelineLane::Network, "generated", text)
@@ -45,9 +48,15 @@ pub fn event(event: &GeneratorEvent, _: &NodeTable) -> EventDescription {
                 StallReason::SequenceExhausted => {
                     ("exhausted", "sequence exhausted for this millisecond")
                 }
-                StallReason::WaitingForClock => ("waiting", "clock moved backwards; deferring requests"),
-                StallReason::ClockRegressed => ("id-rejected", "clock moved backwards; rejecting requests"),
-                StallReason::FieldOverflow => ("id-rejected", "ID field overflow; rejecting requests"),
+                StallReason::WaitingForClock => {
+                    ("waiting", "clock moved backwards; deferring requests")
+                }
+                StallReason::ClockRegressed => {
+                    ("id-rejected", "clock moved backwards; rejecting requests")
+                }
+                StallReason::FieldOverflow => {
+                    ("id-rejected", "ID field overflow; rejecting requests")
+                }
             };
             EventDescription::new(TimelineLane::Protocol, kind, String::from(text))
         }

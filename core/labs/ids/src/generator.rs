@@ -15,13 +15,13 @@ use shardlab_runtime::client::{NodeEvent, Reply};
 
 #[derive(Clone, Debug)]
 pub struct GeneratorConfig {
-    pub kind: IdScheme,
+    pub scheme: IdScheme,
     /// One-based.
     pub worker_id: u32,
     /// Requests per second, in millionths.
-    pub rate: u64,
+    pub rate_millionths: u64,
     /// Total number of requests.
-    pub count: u32,
+    pub request_count: u32,
     /// Entries per index page.
     pub page_capacity: u32,
     pub on_clock_regression: ClockRegressionPolicy,
@@ -45,9 +45,9 @@ pub struct GeneratorNode {
     requested: u32,
     fractional_request: u64,
     /// Deferred requests.
-    waiting: u32,
+    deferred: u32,
     issued: u32,
-    last: Option<u128>,
+    last_id: Option<u128>,
     /// The previous tick's stall, so that only changes are reported.
     stall: Option<StallReason>,
 }
@@ -68,20 +68,25 @@ pub enum StallReason {
 impl GeneratorNode {
     /// Resumes after `issued` IDs.
     fn start(config: &Rc<GeneratorConfig>, issued: u32, ctx: &mut Context<'_, Self>) -> Self {
-        let rate = u128::from(config.rate.max(1));
-        let interval =
-            Duration((UNITS_PER_REQUEST / rate).clamp(MIN_INTERVAL.0.into(), MAX_INTERVAL_MICROS) as u64);
-        let generator =
-            IdGenerator::new(config.kind, u64::from(config.worker_id), config.on_clock_regression);
+        let rate_millionths = u128::from(config.rate_millionths.max(1));
+        let interval = Duration(
+            (UNITS_PER_REQUEST / rate_millionths).clamp(MIN_INTERVAL.0.into(), MAX_INTERVAL_MICROS)
+                as u64,
+        );
+        let generator = IdGenerator::new(
+            config.scheme,
+            u64::from(config.worker_id),
+            config.on_clock_regression,
+        );
         let node = Self {
             config: config.clone(),
             generator: generator.with_issued(u64::from(issued)),
             interval,
             requested: issued,
             fractional_request: 0,
-            waiting: 0,
+            deferred: 0,
             issued,
-            last: None,
+            last_id: None,
             stall: None,
         };
         node.schedule_next(ctx);
@@ -89,14 +94,14 @@ impl GeneratorNode {
     }
 
     #[must_use]
-    pub fn kind(&self) -> IdScheme {
-        self.config.kind
+    pub fn scheme(&self) -> IdScheme {
+        self.config.scheme
     }
 
     /// Returns the issued count, the deferred count and the last ID.
     #[must_use]
     pub fn progress(&self) -> (u32, u32, Option<u128>) {
-        (self.issued, self.waiting, self.last)
+        (self.issued, self.deferred, self.last_id)
     }
 
     #[must_use]
@@ -105,36 +110,36 @@ impl GeneratorNode {
     }
 
     fn schedule_next(&self, ctx: &mut Context<'_, Self>) {
-        if self.requested < self.config.count || self.waiting > 0 {
-            ctx.set_timer(Timer::Next, self.interval);
+        if self.requested < self.config.request_count || self.deferred > 0 {
+            ctx.set_timer(Timer::NextBatch, self.interval);
         }
     }
 
     fn generate_batch(&mut self, ctx: &mut Context<'_, Self>) {
         let due = u128::from(self.fractional_request)
-            + u128::from(self.config.rate) * u128::from(self.interval.0);
+            + u128::from(self.config.rate_millionths) * u128::from(self.interval.0);
         let new_requests = (due / UNITS_PER_REQUEST)
-            .min(u128::from(self.config.count.saturating_sub(self.requested)))
+            .min(u128::from(self.config.request_count.saturating_sub(self.requested)))
             as u32;
         self.fractional_request = (due % UNITS_PER_REQUEST) as u64;
         self.requested += new_requests;
         let mut batch = IdBatch::new(&self.config);
-        let (mut remaining, mut stall) = (self.waiting + new_requests, None);
+        let (mut remaining, mut stall) = (self.deferred + new_requests, None);
         while remaining > 0 {
             match self.generator.generate(unix_millis(ctx.wall), ctx.rng) {
                 Ok(id) => {
                     batch.ids.push(id);
                     remaining -= 1;
                 }
-                Err(GenerateError::Wait(until)) => {
-                    let soon = until <= unix_millis(ctx.wall) + 1;
-                    stall = Some(if soon {
+                Err(GenerateError::WaitUntil(until)) => {
+                    let is_next_millisecond = until <= unix_millis(ctx.wall) + 1;
+                    stall = Some(if is_next_millisecond {
                         StallReason::SequenceExhausted
                     } else {
                         StallReason::WaitingForClock
                     });
                     // Count each deferred request only once.
-                    batch.waits = remaining - self.waiting.min(remaining);
+                    batch.deferred = remaining - self.deferred.min(remaining);
                     break;
                 }
                 Err(error) => {
@@ -147,9 +152,9 @@ impl GeneratorNode {
                 }
             }
         }
-        self.waiting = remaining;
+        self.deferred = remaining;
         self.issued += batch.ids.len() as u32;
-        self.last = batch.ids.last().copied().or(self.last);
+        self.last_id = batch.ids.last().copied().or(self.last_id);
         if let Some(stall) = stall.filter(|_| stall != self.stall) {
             ctx.trace(GeneratorEvent::Stalled(stall));
         }
@@ -184,7 +189,7 @@ impl Machine for GeneratorNode {
 
     fn step(&mut self, input: Input<Self>, ctx: &mut Context<'_, Self>) {
         match input {
-            Input::Timer(Timer::Next) => {
+            Input::Timer(Timer::NextBatch) => {
                 // Set the timer first: effects after a write wait until it is durable.
                 self.schedule_next(ctx);
                 self.generate_batch(ctx);
@@ -223,11 +228,11 @@ pub fn unix_millis(now: Time) -> u64 {
 
 impl IdBatch {
     fn new(config: &GeneratorConfig) -> Self {
-        let GeneratorConfig { kind, worker_id, page_capacity, .. } = *config;
-        Self { kind, worker_id, page_capacity, ids: Vec::new(), rejected: 0, waits: 0 }
+        let GeneratorConfig { scheme, worker_id, page_capacity, .. } = *config;
+        Self { scheme, worker_id, page_capacity, ids: Vec::new(), rejected: 0, deferred: 0 }
     }
 
     fn is_empty(&self) -> bool {
-        self.ids.is_empty() && self.rejected == 0 && self.waits == 0
+        self.ids.is_empty() && self.rejected == 0 && self.deferred == 0
     }
 }

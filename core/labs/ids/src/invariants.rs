@@ -17,8 +17,8 @@ pub enum IdInvariant {
 type IdCheckInput<'p> = CheckInput<'p, NoMonitor, super::metrics::IdMetrics>;
 
 impl Invariant<Process> for IdInvariant {
-    fn from_keyword(word: &str) -> Option<Self> {
-        (word == "unique").then_some(Self::Unique)
+    fn from_keyword(keyword: &str) -> Option<Self> {
+        (keyword == "unique").then_some(Self::Unique)
     }
 
     fn is_checked_at_end(self) -> bool {
@@ -35,7 +35,9 @@ impl Invariant<Process> for IdInvariant {
 
     fn vacuous_reason(self, input: IdCheckInput<'_>) -> Option<&'static str> {
         match self {
-            Self::Unique => (input.metrics.generated < 2).then_some("fewer than two IDs were generated"),
+            Self::Unique => {
+                (input.metrics.generated < 2).then_some("fewer than two IDs were generated")
+            }
         }
     }
 
@@ -70,10 +72,10 @@ mod tests {
     #[test]
     fn uniqueness_is_vacuous_for_one_id_and_violated_by_collision() {
         let monitor = NoMonitor;
-        let input = |generated, collisions, collision_at| {
+        let metrics_with = |generated, collisions, collision_event| {
             let mut metrics = IdMetrics::default();
             (metrics.generated, metrics.collisions) = (generated, collisions);
-            metrics.first_collision_event = collision_at;
+            metrics.first_collision_event = collision_event;
             metrics
         };
         let now = Time::ZERO;
@@ -81,12 +83,13 @@ mod tests {
             IdInvariant::Unique.vacuous_reason(CheckInput { monitor: &monitor, metrics, now })
         };
         assert!(
-            vacuous_reason(&input(0, 0, None)).is_some()
-                && vacuous_reason(&input(1, 0, None)).is_some()
+            vacuous_reason(&metrics_with(0, 0, None)).is_some()
+                && vacuous_reason(&metrics_with(1, 0, None)).is_some()
         );
-        assert_eq!(vacuous_reason(&input(2, 0, None)), None);
-        let (good, bad) = (input(2, 0, None), input(2, 1, Some(7)));
-        let clusters = [&good, &bad].map(|metrics| CheckInput { monitor: &monitor, metrics, now });
+        assert_eq!(vacuous_reason(&metrics_with(2, 0, None)), None);
+        let (unique, colliding) = (metrics_with(2, 0, None), metrics_with(2, 1, Some(7)));
+        let clusters =
+            [&unique, &colliding].map(|metrics| CheckInput { monitor: &monitor, metrics, now });
         assert_eq!(clusters.map(|input| IdInvariant::Unique.holds(input)), [true, false]);
         assert_eq!(IdInvariant::Unique.evidence(&clusters), [7]);
     }

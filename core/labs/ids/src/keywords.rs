@@ -10,7 +10,10 @@ pub const EXAMPLES: &[KeywordDoc] =
 /// Triggers for `when`.
 pub const EVENTS: &[KeywordDoc] = &[
     ("exhausted", "a node exhausts its sequence numbers for the current millisecond"),
-    ("id-rejected", "a node rejects requests because its clock moved backwards or an ID field overflowed"),
+    (
+        "id-rejected",
+        "a node rejects requests because its clock moved backwards or an ID field overflowed",
+    ),
     ("waiting", "a node defers requests until its clock catches up"),
 ];
 

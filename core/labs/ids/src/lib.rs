@@ -8,8 +8,8 @@ extern crate alloc;
 pub mod bugs;
 pub mod build;
 pub mod display;
-pub mod fact;
 pub mod generator;
+pub mod inspect;
 pub mod invariants;
 pub mod keywords;
 pub mod message;
@@ -38,10 +38,10 @@ impl Lab for Process {
     const INFO: &LabInfo = &build::INFO;
     const BUGS: &[(bugs::Bug, &str, &str)] = bugs::BUGS;
     const FORMAT: Formatters<Self> = Formatters {
-        state: fact::state_fields,
-        disk: fact::describe_disk,
+        state: inspect::state_fields,
+        disk: inspect::describe_disk,
         message: display::message,
-        message_kind: Message::kind,
+        message_kind: Message::scheme,
         message_class: Message::class,
         timer: display::timer,
         request: display::request,

@@ -12,7 +12,7 @@ pub enum Message {}
 
 impl Message {
     #[must_use]
-    pub fn kind(&self) -> &'static str {
+    pub fn scheme(&self) -> &'static str {
         match *self {}
     }
 
@@ -29,7 +29,7 @@ pub enum Request {}
 #[repr(u8)]
 pub enum Timer {
     /// The next batch is due. The discriminant is part of the trace hash and must not change.
-    Next = 3,
+    NextBatch = 3,
 }
 
 #[derive(Clone, Debug)]
@@ -47,7 +47,7 @@ tagged!(GeneratorEvent {
 /// The result of one tick.
 #[derive(Clone, Debug, Hash)]
 pub struct IdBatch {
-    pub kind: IdScheme,
+    pub scheme: IdScheme,
     pub worker_id: u32,
     /// Entries per page of the model index that receives the IDs.
     pub page_capacity: u32,
@@ -55,7 +55,7 @@ pub struct IdBatch {
     pub ids: Vec<u128>,
     pub rejected: u32,
     /// Requests newly deferred in this tick.
-    pub waits: u32,
+    pub deferred: u32,
 }
 
 /// The disk write: the total number of IDs issued.

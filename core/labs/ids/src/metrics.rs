@@ -21,15 +21,15 @@ pub struct IdMetrics {
     pub rejected: u64,
     pub first_rejection_event: Option<u32>,
     /// Requests that were deferred.
-    pub waits: u64,
+    pub deferred: u64,
     /// IDs that encode their generator's worker ID.
     pub traceable: u64,
     /// Largest difference between an embedded timestamp and true time.
     pub max_time_error_millis: u64,
     pub leaves: LeafPages,
-    largest: u128,
+    max_id: u128,
     generated_by_node: BTreeMap<NodeId, u64>,
-    kind: Option<IdScheme>,
+    scheme: Option<IdScheme>,
 }
 
 impl Default for IdMetrics {
@@ -42,13 +42,13 @@ impl Default for IdMetrics {
             first_out_of_order_event: None,
             rejected: 0,
             first_rejection_event: None,
-            waits: 0,
+            deferred: 0,
             traceable: 0,
             max_time_error_millis: 0,
             leaves: LeafPages::new(DEFAULT_PAGE_CAPACITY as usize),
-            largest: 0,
+            max_id: 0,
             generated_by_node: BTreeMap::new(),
-            kind: None,
+            scheme: None,
         }
     }
 }
@@ -95,25 +95,32 @@ impl MetricsCollector for IdMetrics {
         clusters: &(impl Iterator<Item = &'m Self> + Clone),
         _: Time,
     ) -> Option<Number> {
-        let sum = |f: fn(&Self) -> u64| -> u64 { clusters.clone().map(f).sum() };
-        let max_of = |f: fn(&Self) -> u64| clusters.clone().map(f).max().unwrap_or(0);
-        let min_of = |f: fn(&Self) -> u64| {
-            clusters.clone().filter(|m| m.generated > 0).map(f).min().unwrap_or(0)
+        let sum = |select: fn(&Self) -> u64| -> u64 { clusters.clone().map(select).sum() };
+        let max_of = |select: fn(&Self) -> u64| clusters.clone().map(select).max().unwrap_or(0);
+        let min_of = |select: fn(&Self) -> u64| {
+            clusters.clone().filter(|metrics| metrics.generated > 0).map(select).min().unwrap_or(0)
         };
         Some(match metric {
-            "ids" => Number::count(sum(|m| m.generated)),
-            "collisions" => Number::count(sum(|m| m.collisions)),
-            "out-of-order" => Number::count(sum(|m| m.out_of_order)),
-            "refused" => Number::count(sum(|m| m.rejected)),
-            "waits" => Number::count(sum(|m| m.waits)),
-            "traceable" => {
-                Number::share(fraction_millionths(sum(|m| m.traceable), sum(|m| m.generated)))
+            "ids" => Number::count(sum(|metrics| metrics.generated)),
+            "collisions" => Number::count(sum(|metrics| metrics.collisions)),
+            "out-of-order" => Number::count(sum(|metrics| metrics.out_of_order)),
+            "refused" => Number::count(sum(|metrics| metrics.rejected)),
+            "waits" => Number::count(sum(|metrics| metrics.deferred)),
+            "traceable" => Number::fraction(fraction_millionths(
+                sum(|metrics| metrics.traceable),
+                sum(|metrics| metrics.generated),
+            )),
+            "time-error" => {
+                Number::time(max_of(|metrics| metrics.max_time_error_millis).saturating_mul(1_000))
             }
-            "time-error" => Number::time(max_of(|m| m.max_time_error_millis).saturating_mul(1_000)),
-            "splits" => Number::count(sum(|m| m.leaves.splits())),
-            "leaves-touched" => Number::ratio(max_of(|m| m.leaves.touched_per_window()) as i64),
-            "fill" => Number::share(min_of(|m| m.leaves.fill_ppm()) as i64),
-            "rightmost-inserts" => Number::share(min_of(|m| m.leaves.rightmost_ppm()) as i64),
+            "splits" => Number::count(sum(|metrics| metrics.leaves.splits())),
+            "leaves-touched" => {
+                Number::ratio(max_of(|metrics| metrics.leaves.touched_per_window()) as i64)
+            }
+            "fill" => Number::fraction(min_of(|metrics| metrics.leaves.fill_ppm()) as i64),
+            "rightmost-inserts" => {
+                Number::fraction(min_of(|metrics| metrics.leaves.rightmost_ppm()) as i64)
+            }
             _ => return None,
         })
     }
@@ -121,12 +128,12 @@ impl MetricsCollector for IdMetrics {
 
 impl IdMetrics {
     fn record_batch(&mut self, node: NodeId, batch: &IdBatch, now: Time, seq: u32) {
-        if self.kind.is_none() {
+        if self.scheme.is_none() {
             self.leaves = LeafPages::new(batch.page_capacity as usize);
-            self.kind = Some(batch.kind);
+            self.scheme = Some(batch.scheme);
         }
         self.rejected += u64::from(batch.rejected);
-        self.waits += u64::from(batch.waits);
+        self.deferred += u64::from(batch.deferred);
         if batch.rejected > 0 {
             self.first_rejection_event.get_or_insert(seq);
         }
@@ -136,13 +143,13 @@ impl IdMetrics {
                 self.collisions += 1;
                 self.first_collision_event.get_or_insert(seq);
             }
-            if *id < self.largest {
+            if *id < self.max_id {
                 self.out_of_order += 1;
                 self.first_out_of_order_event.get_or_insert(seq);
             }
-            self.largest = self.largest.max(*id);
-            self.traceable += u64::from(batch.kind.node_id(*id) == Some(batch.worker_id.into()));
-            if let Some(embedded_time) = batch.kind.timestamp(*id) {
+            self.max_id = self.max_id.max(*id);
+            self.traceable += u64::from(batch.scheme.node_id(*id) == Some(batch.worker_id.into()));
+            if let Some(embedded_time) = batch.scheme.timestamp(*id) {
                 self.max_time_error_millis =
                     self.max_time_error_millis.max(embedded_time.abs_diff(unix_millis(now)));
             }

@@ -10,18 +10,18 @@ use shardlab_runtime::lab::MAX_NODES;
 
 /// Limit per scenario, because every simulation checkpoint stores an index of all IDs.
 pub const MAX_IDS: u64 = 100_000;
-const MAX_RATE: u64 = 10_000_000;
+const MAX_RATE_PER_SECOND: u64 = 10_000_000;
 const MAX_PAGE_CAPACITY: u64 = 10_000;
 pub(crate) const DEFAULT_PAGE_CAPACITY: u32 = 100;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Spec {
-    pub kind: IdScheme,
+    pub scheme: IdScheme,
     pub nodes: u32,
     /// Requests per second and node, in millionths.
-    pub rate: u64,
+    pub rate_millionths: u64,
     /// Total requests across all nodes.
-    pub count: u32,
+    pub request_count: u32,
     /// Entries per index page.
     pub page_capacity: u32,
     pub on_clock_regression: ClockRegressionPolicy,
@@ -29,32 +29,32 @@ pub struct Spec {
 
 /// ID scheme keywords, for diagnostics and completion.
 #[must_use]
-pub fn kinds() -> [KeywordDoc; IdScheme::ALL.len()] {
-    IdScheme::ALL.map(|kind| (kind.name(), kind.description()))
+pub fn schemes() -> [KeywordDoc; IdScheme::ALL.len()] {
+    IdScheme::ALL.map(|scheme| (scheme.name(), scheme.description()))
 }
 
 #[must_use]
 pub fn regression_policies() -> [KeywordDoc; ClockRegressionPolicy::ALL.len()] {
-    ClockRegressionPolicy::ALL.map(|(_, word, description)| (word, description))
+    ClockRegressionPolicy::ALL.map(|(_, keyword, description)| (keyword, description))
 }
 
 impl Spec {
     pub fn parse(reader: &mut Reader<'_, '_>) -> ParseResult<Self> {
-        let kind = match reader.next_token() {
+        let scheme = match reader.next_token() {
             Some(token) => match IdScheme::from_name(token.raw) {
-                Some(kind) => kind,
-                None => return reader.unknown("ID scheme", token, &kinds()),
+                Some(scheme) => scheme,
+                None => return reader.unknown("ID scheme", token, &schemes()),
             },
             None => {
-                let kinds = kinds().map(|(kind, _)| kind).join(", ");
-                return reader.expected_next(&format!("an ID scheme ({kinds})"));
+                let schemes = schemes().map(|(scheme, _)| scheme).join(", ");
+                return reader.expected_next(&format!("an ID scheme ({schemes})"));
             }
         };
         let mut spec = Self {
-            kind,
+            scheme,
             nodes: 1,
-            rate: 1_000_000_000, // 1000/s
-            count: 10_000,
+            rate_millionths: 1_000_000_000, // 1000/s
+            request_count: 10_000,
             page_capacity: DEFAULT_PAGE_CAPACITY,
             on_clock_regression: ClockRegressionPolicy::Refuse,
         };
@@ -69,23 +69,35 @@ impl Spec {
             "pages" | "page" => {
                 reader.next_token();
                 reader.accept("of");
-                self.page_capacity =
-                    reader.count("a page capacity", 2, MAX_PAGE_CAPACITY)? as u32;
+                self.page_capacity = reader.count("a page capacity", 2, MAX_PAGE_CAPACITY)? as u32;
             }
             "backwards" => {
                 reader.next_token();
                 let Some(token) = reader.next_token() else {
                     return reader.expected_next("one of `refuse`, `wait`, `trust`");
                 };
-                match ClockRegressionPolicy::ALL.iter().find(|(_, word, _)| *word == token.raw) {
+                match ClockRegressionPolicy::ALL
+                    .iter()
+                    .find(|(_, keyword, _)| *keyword == token.raw)
+                {
                     Some((policy, ..)) => self.on_clock_regression = *policy,
-                    None => return reader.unknown("clock regression policy", token, &regression_policies()),
+                    None => {
+                        return reader.unknown(
+                            "clock regression policy",
+                            token,
+                            &regression_policies(),
+                        );
+                    }
                 }
             }
-            word if word.ends_with("/s") => {
-                self.rate = reader.amount("a rate such as `1000/s`", Unit::Rate)?;
-                if self.rate == 0 || self.rate > MAX_RATE * 1_000_000 {
-                    return reader.expected(&format!("a rate above 0/s and at most {MAX_RATE}/s"));
+            token if token.ends_with("/s") => {
+                self.rate_millionths = reader.amount("a rate such as `1000/s`", Unit::Rate)?;
+                if self.rate_millionths == 0
+                    || self.rate_millionths > MAX_RATE_PER_SECOND * 1_000_000
+                {
+                    return reader.expected(&format!(
+                        "a rate above 0/s and at most {MAX_RATE_PER_SECOND}/s"
+                    ));
                 }
                 reader.accept("each");
             }
@@ -98,9 +110,11 @@ impl Spec {
                         self.nodes = count as u32;
                     }
                     "nodes" | "node" | "shards" | "shard" => {
-                        return reader.fail(format!("expected a node count from 1 to {MAX_NODES}, found `{count}`"));
+                        return reader.fail(format!(
+                            "expected a node count from 1 to {MAX_NODES}, found `{count}`"
+                        ));
                     }
-                    "ids" | "id" => self.count = count as u32,
+                    "ids" | "id" => self.request_count = count as u32,
                     "" => return reader.expected_next("`nodes` or `ids`"),
                     _ => return reader.expected("`nodes` or `ids`"),
                 }
@@ -113,10 +127,11 @@ impl Spec {
     #[must_use]
     pub fn node_config(&self, worker_id: u32) -> GeneratorConfig {
         GeneratorConfig {
-            kind: self.kind,
+            scheme: self.scheme,
             worker_id,
-            rate: self.rate,
-            count: self.count / self.nodes + u32::from(worker_id <= self.count % self.nodes),
+            rate_millionths: self.rate_millionths,
+            request_count: self.request_count / self.nodes
+                + u32::from(worker_id <= self.request_count % self.nodes),
             page_capacity: self.page_capacity,
             on_clock_regression: self.on_clock_regression,
         }
@@ -130,7 +145,7 @@ mod tests {
     use alloc::vec::Vec;
 
     fn parse(text: &str) -> Result<Spec, String> {
-        let lines = shardlab_base::text::token::lines(text);
+        let lines = shardlab_base::text::token::tokenize(text);
         let mut diagnostics = Vec::new();
         let spec = Spec::parse(&mut Reader::new(&lines[0], &mut diagnostics));
         spec.map_err(|_| diagnostics.remove(0).message)
@@ -140,31 +155,35 @@ mod tests {
     fn only_known_schemes_parse() {
         let error = parse("snowflak, 3 nodes").expect_err("misspelled scheme should be rejected");
         assert!(error.contains("unknown ID scheme `snowflak`"), "{error}");
-        for kind in IdScheme::ALL {
-            assert_eq!(parse(kind.name()).map(|spec| spec.kind), Ok(kind));
+        for scheme in IdScheme::ALL {
+            assert_eq!(parse(scheme.name()).map(|spec| spec.scheme), Ok(scheme));
         }
     }
 
     #[test]
     fn parses_options() {
         let text = "snowflake, 3 nodes, 500/s each, 9000 ids, pages of 64, backwards wait";
-        let a = parse(text).expect("options should parse");
-        assert_eq!((a.kind, a.nodes), (IdScheme::Snowflake, 3));
-        assert_eq!((a.rate, a.count, a.page_capacity), (500_000_000, 9_000, 64));
-        assert_eq!(a.on_clock_regression, ClockRegressionPolicy::Wait);
+        let spec = parse(text).expect("options should parse");
+        assert_eq!((spec.scheme, spec.nodes), (IdScheme::Snowflake, 3));
+        assert_eq!(
+            (spec.rate_millionths, spec.request_count, spec.page_capacity),
+            (500_000_000, 9_000, 64)
+        );
+        assert_eq!(spec.on_clock_regression, ClockRegressionPolicy::Wait);
         assert_eq!(parse("uuidv7").map(|spec| spec.nodes), Ok(1));
     }
 
     #[test]
     fn count_is_split_across_nodes() {
-        let spec = parse("ulid, 3 nodes, 1000 ids, 5/s each, backwards wait").expect("options should parse");
-        let built: Vec<GeneratorConfig> =
+        let spec = parse("ulid, 3 nodes, 1000 ids, 5/s each, backwards wait")
+            .expect("options should parse");
+        let configs: Vec<GeneratorConfig> =
             (1..=3).map(|worker_id| spec.node_config(worker_id)).collect();
-        let counts: Vec<u32> = built.iter().map(|config| config.count).collect();
+        let counts: Vec<u32> = configs.iter().map(|config| config.request_count).collect();
         assert_eq!(counts, [334, 333, 333]);
-        assert!(built.iter().all(|config| config.rate == 5_000_000));
+        assert!(configs.iter().all(|config| config.rate_millionths == 5_000_000));
         assert!(
-            built.iter().all(|config| config.on_clock_regression == ClockRegressionPolicy::Wait)
+            configs.iter().all(|config| config.on_clock_regression == ClockRegressionPolicy::Wait)
         );
     }
 }

@@ -1,21 +1,26 @@
 //! Owned, serializable data for this lab's UI.
 
-use crate::fact;
+use crate::inspect;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_runtime::session::Session;
 
-pub use crate::fact::GeneratorsView;
+pub use crate::inspect::GeneratorsView;
 
 /// The counters and B-tree index statistics of one cluster of ID generators.
 #[must_use]
 pub fn generators(session: &Session, cluster: usize) -> Option<GeneratorsView> {
-    session.views().find(|view| view.cluster.cluster_index() == cluster).and_then(fact::generators)
+    session
+        .views()
+        .find(|view| view.cluster.cluster_index() == cluster)
+        .and_then(inspect::generators)
 }
 
 /// The name and a recent ID of each cluster that has generated one.
 #[must_use]
 pub fn recent_ids(session: &Session) -> Vec<(String, String)> {
-    let clusters = session.views().filter_map(fact::generators);
-    clusters.filter_map(|cluster| Some((cluster.name, cluster.last_ids.into_iter().next()?.1))).collect()
+    let clusters = session.views().filter_map(inspect::generators);
+    clusters
+        .filter_map(|cluster| Some((cluster.name, cluster.last_ids.into_iter().next()?.1)))
+        .collect()
 }

@@ -27,7 +27,7 @@ pub struct AnalyzerConfig {
     /// Initial node names and weights in hundredths.
     pub nodes: Vec<(Rc<str>, u32)>,
     pub keys: Rc<KeySet>,
-    pub start: Rc<InitialPlacement>,
+    pub initial_placement: Rc<InitialPlacement>,
     /// Fraction of all keys that a range query covers, in millionths.
     pub scan_fraction: u32,
 }
@@ -106,7 +106,8 @@ impl PlacementAnalyzer {
             .zip(&config.nodes)
             .map(|(number, (_, weight))| (NodeId(number), *weight))
             .collect();
-        let InitialPlacement { map: placement, assignments: owners } = (*config.start).clone();
+        let InitialPlacement { map: placement, assignments: owners } =
+            (*config.initial_placement).clone();
         let mut analyzer = Self {
             config: config.clone(),
             names,
@@ -142,10 +143,10 @@ impl PlacementAnalyzer {
     #[must_use]
     pub fn assigned_owner(&self, hashed_key: HashedKey<'_>) -> Option<NodeId> {
         let keys = &self.config.keys;
-        let matches_key = |at: &usize| {
-            keys.positions()[*at] == hashed_key.position && keys.key(*at) == hashed_key.key
+        let matches_key = |index: &usize| {
+            keys.positions()[*index] == hashed_key.position && keys.key(*index) == hashed_key.key
         };
-        (0..keys.len()).find(matches_key).and_then(|at| self.owners.get(at).copied())
+        (0..keys.len()).find(matches_key).and_then(|index| self.owners.get(index).copied())
     }
 
     /// The owner of each key, in key set order.
@@ -209,7 +210,7 @@ impl PlacementAnalyzer {
             change: change.clone(),
             names: self.names.clone(),
             nodes: self.nodes.clone(),
-            expected: 0,
+            expected_moved_ppm: 0,
             job: None,
         };
         let placement = next.apply_to((*self.placement).clone())?;
@@ -219,13 +220,16 @@ impl PlacementAnalyzer {
             }
             _ => true,
         };
-        next.expected = match has_formula(&self.config.strategy, self.nodes.len(), next.nodes.len())
-        {
-            true => {
-                expected_movement(&self.config.strategy, &self.nodes, &next.nodes, is_last_bucket)
-            }
-            false => sampled_movement(&self.placement, &placement),
-        };
+        next.expected_moved_ppm =
+            match has_formula(&self.config.strategy, self.nodes.len(), next.nodes.len()) {
+                true => expected_movement(
+                    &self.config.strategy,
+                    &self.nodes,
+                    &next.nodes,
+                    is_last_bucket,
+                ),
+                false => sampled_movement(&self.placement, &placement),
+            };
         next.job = Some(PlacementJob::after_change(placement, &self.config.keys, &self.owners));
         Some(next)
     }
@@ -255,27 +259,27 @@ impl PlacementAnalyzer {
         let prepared = self.prepared.take().filter(|prepared| prepared.change == change);
         let prepared = prepared.map(|prepared| *prepared);
         let Some(pending) = prepared.or_else(|| self.begin_change(&change)) else { return };
-        let PendingChange { names, nodes, expected, job, .. } = pending;
+        let PendingChange { names, nodes, expected_moved_ppm, job, .. } = pending;
         let Some(job) = job else { return };
         let (placement, owners) = job.finish();
         (self.names, self.nodes) = (names, nodes);
         self.previous_owners = core::mem::replace(&mut self.owners, Rc::new(owners));
         self.placement = Rc::new(placement);
         let before = self.previous_owners.clone();
-        self.publish_report(change, &before, expected, ctx);
+        self.publish_report(change, &before, expected_moved_ppm, ctx);
     }
 
     fn publish_report(
         &mut self,
         change: PlacementChange,
         before: &[NodeId],
-        expected: u32,
+        expected_moved_ppm: u32,
         ctx: &mut Context<'_, Self>,
     ) {
         let (counts, moves) = count_moves(before, &self.owners, self.names.len());
         let moved = moves.iter().map(|(_, count)| count).sum();
         let ids: Vec<NodeId> = self.nodes.iter().map(|(node, _)| *node).collect();
-        let shares = self.placement.shares(&ids);
+        let shares = self.placement.shares_ppm(&ids);
         let nodes: Vec<NodeKeyLoad> = self
             .nodes
             .iter()
@@ -288,8 +292,8 @@ impl PlacementAnalyzer {
             })
             .collect();
         let mut indexes = alloc::vec![ids.len() as u32; self.names.len()];
-        for (at, node) in (0..).zip(&ids) {
-            indexes[node.index()] = at;
+        for (index, node) in (0..).zip(&ids) {
+            indexes[node.index()] = index;
         }
         let index_of =
             |node: NodeId| indexes.get(node.index()).copied().unwrap_or(ids.len() as u32);
@@ -307,7 +311,8 @@ impl PlacementAnalyzer {
             keys: self.config.keys.len() as u32,
             moved,
             total_moved: last.map_or(0, |last| last.total_moved) + u64::from(moved),
-            total_expected: last.map_or(0, |last| last.total_expected) + u64::from(expected),
+            total_expected_ppm: last.map_or(0, |last| last.total_expected_ppm)
+                + u64::from(expected_moved_ppm),
             moves: moves
                 .into_iter()
                 .map(|((from, to), count)| (index_of(from), index_of(to), count))
@@ -316,7 +321,7 @@ impl PlacementAnalyzer {
             fan_out: self.fan_out(),
             routing_bytes: self.placement.memory_bytes(),
             distinct: self.config.keys.distinct(),
-            hottest: self.config.keys.max_frequency(),
+            hottest_key_count: self.config.keys.max_frequency(),
             receivers: receivers.len() as u32,
             salted_fan_out: UnhashedMetric(self.salted_fan_out()),
         });
@@ -331,7 +336,7 @@ impl PlacementAnalyzer {
         if ordered.is_empty() {
             return 0;
         }
-        let all = self.nodes.len() as u64;
+        let node_count = self.nodes.len() as u64;
         let width = (ordered.len() as u64 * u64::from(self.config.scan_fraction) / 1_000_000).max(1)
             as usize;
         let width = width.min(ordered.len() - 1);
@@ -355,7 +360,7 @@ impl PlacementAnalyzer {
                     1
                 }
                 PlacementMap::Layered(layered) => layered.nodes_in_range(from, to) as u64,
-                _ => all,
+                _ => node_count,
             };
             queries += 1;
         }
@@ -371,12 +376,14 @@ impl PlacementAnalyzer {
         if count < 2 || !matches!(*self.placement, PlacementMap::Range(_)) {
             return None;
         }
-        let first = |at: u32| first_part(keys.key(at as usize));
+        let prefix = |index: u32| first_part(keys.key(index as usize));
         let same_prefix =
-            ordered.iter().zip(&ordered[1..]).filter(|(one, next)| first(**one) == first(**next));
-        let suffix = |at: usize| &keys.key(at)[first_part(keys.key(at)).len()..];
-        let is_ascending =
-            || (1..count).all(|at| suffix(at - 1) <= suffix(at)) && suffix(0) < suffix(count - 1);
+            ordered.iter().zip(&ordered[1..]).filter(|(key, next)| prefix(**key) == prefix(**next));
+        let suffix = |index: usize| &keys.key(index)[first_part(keys.key(index)).len()..];
+        let is_ascending = || {
+            (1..count).all(|index| suffix(index - 1) <= suffix(index))
+                && suffix(0) < suffix(count - 1)
+        };
         if same_prefix.count() * 2 > ordered.len() || !is_ascending() {
             return None;
         }
@@ -399,7 +406,7 @@ pub struct PendingChange {
     change: PlacementChange,
     names: Vec<Rc<str>>,
     nodes: Vec<(NodeId, u32)>,
-    expected: u32,
+    expected_moved_ppm: u32,
     job: Option<PlacementJob>,
 }
 
@@ -416,11 +423,11 @@ impl PendingChange {
     }
 
     fn intern_node(&mut self, name: &Rc<str>) -> NodeId {
-        let at = self.names.iter().position(|known| known == name).unwrap_or_else(|| {
+        let index = self.names.iter().position(|known| known == name).unwrap_or_else(|| {
             self.names.push(name.clone());
             self.names.len() - 1
         });
-        NodeId(at as u32)
+        NodeId(index as u32)
     }
 
     fn is_member(&self, node: NodeId) -> bool {
@@ -432,11 +439,11 @@ impl PendingChange {
     fn apply_to(&mut self, mut placement: PlacementMap) -> Option<PlacementMap> {
         match self.change.clone() {
             PlacementChange::Initial => {}
-            PlacementChange::Join(name, weight) | PlacementChange::Weight(name, weight) => {
+            PlacementChange::Join { name, weight } | PlacementChange::Weight { name, weight } => {
                 let weight = weight.max(1);
-                let new = matches!(self.change, PlacementChange::Join(..));
+                let is_join = matches!(self.change, PlacementChange::Join { .. });
                 let known = self.names.iter().position(|known| *known == name);
-                if !new && !known.is_some_and(|at| self.is_member(NodeId(at as u32))) {
+                if !is_join && !known.is_some_and(|index| self.is_member(NodeId(index as u32))) {
                     return None;
                 }
                 let node = self.intern_node(&name);
@@ -452,23 +459,23 @@ impl PendingChange {
                     placement.leave_deferred(node);
                 }
             }
-            PlacementChange::Assign(key, name) => {
+            PlacementChange::Assign { key, node: name } => {
                 let node = self.intern_node(&name);
                 if self.is_member(node) {
                     placement.assign(key.as_bytes(), node);
                 }
             }
-            PlacementChange::Split(at) => {
+            PlacementChange::Split(key) => {
                 if let PlacementMap::Range(range) = &mut placement
-                    && range.split(at.as_bytes())
+                    && range.split(key.as_bytes())
                     && let Some(node) = range.least_loaded()
                 {
-                    range.assign(at.as_bytes(), node);
+                    range.assign(key.as_bytes(), node);
                 }
             }
-            PlacementChange::Merge(at) => {
+            PlacementChange::Merge(key) => {
                 if let PlacementMap::Range(range) = &mut placement {
-                    range.merge(at.as_bytes());
+                    range.merge(key.as_bytes());
                 }
             }
         }
@@ -502,9 +509,9 @@ fn count_moves(before: &[NodeId], owners: &[NodeId], nodes: usize) -> (Vec<u32>,
     }
     let mut moves = Vec::new();
     // The extra index stands for unowned keys; `NO_OWNER` also sorts last.
-    let node = |at: usize| if at == nodes { NO_OWNER } else { NodeId(at as u32) };
-    for (at, count) in table.into_iter().enumerate().filter(|(_, count)| *count > 0) {
-        let (previous, current) = (at / width, at % width);
+    let node = |index: usize| if index == nodes { NO_OWNER } else { NodeId(index as u32) };
+    for (index, count) in table.into_iter().enumerate().filter(|(_, count)| *count > 0) {
+        let (previous, current) = (index / width, index % width);
         counts[current] += count;
         if previous != current {
             moves.push(((node(previous), node(current)), count));
@@ -546,8 +553,8 @@ fn expected_movement(
     is_last_bucket: bool,
 ) -> u32 {
     let total_weight =
-        |nodes: &[(NodeId, u32)]| nodes.iter().map(|(_, w)| u64::from(*w)).sum::<u64>();
-    let fraction = |part: u64, all: u64| (part * 1_000_000 / all.max(1)) as u32;
+        |nodes: &[(NodeId, u32)]| nodes.iter().map(|(_, weight)| u64::from(*weight)).sum::<u64>();
+    let fraction = |part: u64, total: u64| (part * 1_000_000 / total.max(1)) as u32;
     let (old, new) = (before.len() as u64, after.len() as u64);
     match strategy {
         Strategy::Range { .. } | Strategy::List { .. } | Strategy::Directory => 0,
@@ -563,14 +570,14 @@ fn expected_movement(
         }
         _ => {
             // The moved fraction is the sum of all increases in share.
-            let (all_before, all_after) = (total_weight(before), total_weight(after));
+            let (weight_before, weight_after) = (total_weight(before), total_weight(after));
             let mut gained = 0;
             for (node, weight) in after {
                 let previous =
-                    before.iter().find(|(other, _)| other == node).map_or(0, |(_, w)| *w);
+                    before.iter().find(|(other, _)| other == node).map_or(0, |(_, weight)| *weight);
                 let (previous, current) = (
-                    fraction(u64::from(previous), all_before),
-                    fraction(u64::from(*weight), all_after),
+                    fraction(u64::from(previous), weight_before),
+                    fraction(u64::from(*weight), weight_after),
                 );
                 gained += current.saturating_sub(previous);
             }

@@ -60,9 +60,10 @@ impl Setup for Spec {
 
     fn parse(_: &str, reader: &mut Reader<'_, '_>) -> ParseResult<(Self, CommonConfig)> {
         let Some(token) = reader.next_token() else {
-            return reader
-                .fail(String::from("expected a placement strategy, found end of line; for \
-                 example, `place a: ring, 10 nodes`"));
+            return reader.fail(String::from(
+                "expected a placement strategy, found end of line; for \
+                 example, `place a: ring, 10 nodes`",
+            ));
         };
         let Some(strategy) = strategy::from_keyword(token.raw) else {
             return reader.unknown("strategy", token, strategy::STRATEGIES);
@@ -76,8 +77,8 @@ impl Setup for Spec {
     fn build(&self, builder: &mut Builder<'_, Process>) -> AnalyzerCluster {
         // "survey" is the analyzer's node name in traces.
         let analyzer = builder.register_node("survey", Role::Analyzer);
-        let PlacementInput { nodes, keys, initial: start } = builder.placement_input();
-        let config = self.analyzer_config(&builder.cluster().common.strategy, nodes, keys, start);
+        let PlacementInput { nodes, keys, initial } = builder.placement_input();
+        let config = self.analyzer_config(&builder.cluster().common.strategy, nodes, keys, initial);
         builder.install(analyzer, Rc::new(config));
         AnalyzerCluster { analyzer }
     }
@@ -95,13 +96,17 @@ impl Setup for Spec {
         let placement_change = match change {
             TopologyChange::Join(joining) if !joining.is_voter => return,
             TopologyChange::Join(joining) => {
-                PlacementChange::Join(joining.short_name.clone(), joining.weight)
+                PlacementChange::Join { name: joining.short_name.clone(), weight: joining.weight }
             }
             TopologyChange::Leave(node) => PlacementChange::Leave(node.clone()),
-            TopologyChange::Weight(node, weight) => PlacementChange::Weight(node.clone(), *weight),
+            TopologyChange::Weight { node, weight } => {
+                PlacementChange::Weight { name: node.clone(), weight: *weight }
+            }
             TopologyChange::Split(key) => PlacementChange::Split(key.clone()),
             TopologyChange::Merge(key) => PlacementChange::Merge(key.clone()),
-            TopologyChange::Move(key, node) => PlacementChange::Assign(key.clone(), node.clone()),
+            TopologyChange::Move { key, to: node } => {
+                PlacementChange::Assign { key: key.clone(), node: node.clone() }
+            }
         };
         builder.prepare(built.analyzer, Request::ApplyChange(placement_change));
     }

@@ -33,7 +33,7 @@ pub fn describe_report(report: &PlacementReport) -> String {
         return change;
     }
     let millionths = i64::from(report.moved) * 1_000_000 / i64::from(report.keys.max(1));
-    format!("{change} ({})", Number { millionths, unit: DisplayUnit::Share }.format())
+    format!("{change} ({})", Number { millionths, unit: DisplayUnit::Percent }.format())
 }
 
 #[must_use]
@@ -55,23 +55,24 @@ fn change_label(report: &PlacementReport) -> String {
                 pluralize(report.nodes.len(), "node")
             )
         }
-        PlacementChange::Join(name, _) => format!("{name} joins"),
+        PlacementChange::Join { name, .. } => format!("{name} joins"),
         PlacementChange::Leave(name) => format!("{name} leaves"),
-        PlacementChange::Weight(name, weight) => {
+        PlacementChange::Weight { name, weight } => {
             format!("{name} is reweighted to {}.{:02}", weight / 100, weight % 100)
         }
         PlacementChange::Split(at) => format!("split at {at}"),
         PlacementChange::Merge(at) => format!("merge at {at}"),
-        PlacementChange::Assign(key, name) => format!("{key} is assigned to {name}"),
+        PlacementChange::Assign { key, node: name } => format!("{key} is assigned to {name}"),
     }
 }
 
 #[must_use]
 pub fn event(event: &AnalyzerEvent, _: &NodeTable) -> EventDescription {
     match event {
-        AnalyzerEvent::Analyzed(report) => {
-            EventDescription { marker_label: Some(change_label(report)), ..EventDescription::new(TimelineLane::Protocol, "analyzed", describe_report(report)) }
-        }
+        AnalyzerEvent::Analyzed(report) => EventDescription {
+            marker_label: Some(change_label(report)),
+            ..EventDescription::new(TimelineLane::Protocol, "analyzed", describe_report(report))
+        },
     }
 }
 

@@ -10,21 +10,18 @@ pub const STATEMENTS: &[KeywordDoc] = &[(
 pub const EXAMPLES: &[KeywordDoc] = &[("place", "place    a: jump, 10 nodes")];
 
 pub const METRICS: &[KeywordDoc] = &[
-    (
-        "expected-moved",
-        "the theoretical share of keys moved, in a placement analysis",
-    ),
-    (
-        "fan-out",
-        "the mean number of nodes per range query, in a placement analysis",
-    ),
+    ("expected-moved", "the theoretical share of keys moved, in a placement analysis"),
+    ("fan-out", "the mean number of nodes per range query, in a placement analysis"),
     ("memory", "the size of the routing state in bytes, in a placement analysis"),
     (
         "arc",
         "the share of the hash space that a node owns, regardless of the actual keys, in a \
          placement analysis",
     ),
-    ("receiving-nodes", "the number of nodes that received keys in the last change, in a placement analysis"),
+    (
+        "receiving-nodes",
+        "the number of nodes that received keys in the last change, in a placement analysis",
+    ),
     ("hottest", "the share of rows with the most frequent key, in a placement analysis"),
     ("distinct", "the number of distinct keys, in a placement analysis"),
 ];

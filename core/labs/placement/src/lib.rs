@@ -8,12 +8,12 @@ pub mod analyzer;
 pub mod bugs;
 pub mod build;
 pub mod display;
-pub mod fact;
+pub mod inspect;
 pub mod invariants;
 pub mod keywords;
 pub mod message;
 pub mod metrics;
-mod read_cost;
+mod read_attribution;
 pub mod report;
 pub mod spec;
 pub mod view_model;
@@ -39,8 +39,8 @@ impl Lab for Process {
     const INFO: &LabInfo = &build::INFO;
     const BUGS: &[(bugs::Bug, &str, &str)] = bugs::BUGS;
     const FORMAT: Formatters<Self> = Formatters {
-        state: fact::state_fields,
-        disk: fact::describe_disk,
+        state: inspect::state_fields,
+        disk: inspect::describe_disk,
         message: display::message,
         message_kind: Message::kind,
         message_class: Message::class,

@@ -56,8 +56,8 @@ impl MetricsCollector for PlacementMetrics {
         let keys = u64::from(load.keys);
         match metric {
             "keys" => Some(Number::count(keys)),
-            "share" => Some(Number::share(fraction_millionths(keys, u64::from(report.keys)))),
-            "arc" => Some(Number::share(i64::from(load.share))),
+            "share" => Some(Number::fraction(fraction_millionths(keys, u64::from(report.keys)))),
+            "arc" => Some(Number::fraction(i64::from(load.share))),
             _ => None,
         }
     }
@@ -68,29 +68,40 @@ impl MetricsCollector for PlacementMetrics {
         clusters: &(impl Iterator<Item = &'m Self> + Clone),
         _: Time,
     ) -> Option<Number> {
-        let max_of = |f: &dyn Fn(&PlacementReport) -> i64| {
-            clusters.clone().filter_map(|m| m.report.as_deref()).map(f).max()
+        let max_of = |value_of: &dyn Fn(&PlacementReport) -> i64| {
+            clusters.clone().filter_map(|metrics| metrics.report.as_deref()).map(value_of).max()
         };
         let keys = |report: &PlacementReport| u64::from(report.keys);
         let (value, unit): (&dyn Fn(&PlacementReport) -> i64, DisplayUnit) = match metric {
-            "keys" => (&|f| to_millionths(keys(f)), DisplayUnit::Count),
-            "moved" => (&|f| fraction_millionths(f.total_moved, keys(f)), DisplayUnit::Share),
-            "moved-keys" => (&|f| to_millionths(f.total_moved), DisplayUnit::Count),
+            "keys" => (&|report| to_millionths(keys(report)), DisplayUnit::Count),
+            "moved" => (
+                &|report| fraction_millionths(report.total_moved, keys(report)),
+                DisplayUnit::Percent,
+            ),
+            "moved-keys" => (&|report| to_millionths(report.total_moved), DisplayUnit::Count),
             // There is no theoretical value for explicitly directed moves.
             "expected-moved"
-                if max_of(&|f| i64::from(f.total_expected > 0 || f.total_moved == 0))
-                    == Some(0) =>
+                if max_of(&|report| {
+                    i64::from(report.total_expected_ppm > 0 || report.total_moved == 0)
+                }) == Some(0) =>
             {
                 return None;
             }
-            "expected-moved" => (&|f| f.total_expected as i64, DisplayUnit::Share),
-            "fan-out" => (&|f| i64::from(f.effective_fan_out()) * 1_000, DisplayUnit::Ratio),
-            "memory" => (&|f| to_millionths(f.routing_bytes), DisplayUnit::Bytes),
-            "distinct" => (&|f| to_millionths(f.distinct), DisplayUnit::Count),
-            "hottest" => (&|f| fraction_millionths(f.hottest, keys(f)), DisplayUnit::Share),
-            "receiving-nodes" => (&|f| to_millionths(f.receivers.into()), DisplayUnit::Count),
-            "balance" => (&|f| balance_and_spread(f).0, DisplayUnit::Ratio),
-            "load-cv" => (&|f| balance_and_spread(f).1, DisplayUnit::Ratio),
+            "expected-moved" => (&|report| report.total_expected_ppm as i64, DisplayUnit::Percent),
+            "fan-out" => {
+                (&|report| i64::from(report.effective_fan_out()) * 1_000, DisplayUnit::Ratio)
+            }
+            "memory" => (&|report| to_millionths(report.routing_bytes), DisplayUnit::Bytes),
+            "distinct" => (&|report| to_millionths(report.distinct), DisplayUnit::Count),
+            "hottest" => (
+                &|report| fraction_millionths(report.hottest_key_count, keys(report)),
+                DisplayUnit::Percent,
+            ),
+            "receiving-nodes" => {
+                (&|report| to_millionths(report.receivers.into()), DisplayUnit::Count)
+            }
+            "balance" => (&|report| balance_and_spread(report).0, DisplayUnit::Ratio),
+            "load-cv" => (&|report| balance_and_spread(report).1, DisplayUnit::Ratio),
             _ => return None,
         };
         max_of(value).map(|millionths| Number { millionths, unit })

@@ -9,25 +9,34 @@ use shardlab_base::hash::tagged;
 pub enum PlacementChange {
     Initial,
     /// Weights are in hundredths.
-    Join(Rc<str>, u32),
+    Join {
+        name: Rc<str>,
+        weight: u32,
+    },
     Leave(Rc<str>),
-    Weight(Rc<str>, u32),
+    Weight {
+        name: Rc<str>,
+        weight: u32,
+    },
     /// Starts a new range at this key.
     Split(Rc<str>),
     /// Merges the range that starts at this key into its predecessor.
     Merge(Rc<str>),
     /// Assigns the partition containing a key to a node.
-    Assign(Rc<str>, Rc<str>),
+    Assign {
+        key: Rc<str>,
+        node: Rc<str>,
+    },
 }
 
 tagged!(PlacementChange {
     0 Initial,
-    1 Join(name, weight),
+    1 Join { name, weight },
     2 Leave(name),
-    3 Weight(name, weight),
+    3 Weight { name, weight },
     4 Split(key),
     5 Merge(key),
-    6 Assign(key, node),
+    6 Assign { key, node },
 });
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -49,7 +58,7 @@ pub struct PlacementReport {
     /// Keys moved by all changes so far.
     pub total_moved: u64,
     /// Theoretical fraction of keys moved by all changes so far, in millionths.
-    pub total_expected: u64,
+    pub total_expected_ppm: u64,
     /// Source, destination and key count. Nodes are indexes into `nodes`; `nodes.len()` denotes
     /// `removed_node`.
     pub moves: Vec<(u32, u32, u32)>,
@@ -61,7 +70,7 @@ pub struct PlacementReport {
     /// Estimated number of distinct keys.
     pub distinct: u64,
     /// Upper bound on the count of the most frequent key.
-    pub hottest: u64,
+    pub hottest_key_count: u64,
     /// Number of nodes that received keys in this change.
     pub receivers: u32,
     /// If keys have a random prefix, the fan-out of a range query over their suffix.

@@ -37,10 +37,16 @@ impl Spec {
         strategy: &Strategy,
         nodes: Vec<(Rc<str>, u32)>,
         keys: Rc<KeySet>,
-        start: Rc<InitialPlacement>,
+        initial_placement: Rc<InitialPlacement>,
     ) -> AnalyzerConfig {
         let strategy = Rc::new(strategy.clone());
-        AnalyzerConfig { strategy, nodes, keys, start, scan_fraction: self.scan_fraction }
+        AnalyzerConfig {
+            strategy,
+            nodes,
+            keys,
+            initial_placement,
+            scan_fraction: self.scan_fraction,
+        }
     }
 }
 
@@ -50,7 +56,7 @@ mod tests {
 
     #[test]
     fn parses_only_the_scans_option() {
-        let lines = shardlab_base::text::token::lines("scans of 5%, suspect after 2s");
+        let lines = shardlab_base::text::token::tokenize("scans of 5%, suspect after 2s");
         let mut diagnostics = Vec::new();
         let mut reader = Reader::new(&lines[0], &mut diagnostics);
         let mut spec = Spec::default();
@@ -60,9 +66,10 @@ mod tests {
         assert_eq!(spec, Spec { scan_fraction: 50_000 });
         let keys = Rc::new(KeySet::default());
         let nodes = Vec::from([(Rc::from("n1"), 100)]);
-        let start = Rc::new(InitialPlacement::compute(&Strategy::Modulo, &nodes, &keys));
+        let initial_placement =
+            Rc::new(InitialPlacement::compute(&Strategy::Modulo, &nodes, &keys));
         assert_eq!(
-            spec.analyzer_config(&Strategy::Modulo, nodes, keys, start).scan_fraction,
+            spec.analyzer_config(&Strategy::Modulo, nodes, keys, initial_placement).scan_fraction,
             50_000
         );
     }

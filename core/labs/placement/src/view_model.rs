@@ -24,7 +24,7 @@ pub struct KeyMovement {
 #[must_use]
 pub fn analyses(session: &Session) -> Vec<(usize, AnalysisView)> {
     session
-        .sites()
+        .all_cluster_nodes()
         .filter_map(|cluster| Some((cluster.cluster_index(), views::analysis_view(cluster)?)))
         .collect()
 }
@@ -32,13 +32,13 @@ pub fn analyses(session: &Session) -> Vec<(usize, AnalysisView)> {
 /// Cheap hashes that change whenever `analyses` does within one scenario.
 #[must_use]
 pub fn fingerprints(session: &Session) -> Vec<u64> {
-    session.sites().map(views::fingerprint).collect()
+    session.all_cluster_nodes().map(views::fingerprint).collect()
 }
 
 /// At most `limit` evenly sampled keys, with their owners.
 #[must_use]
 pub fn sample_keys(session: &Session, cluster: usize, limit: usize) -> Vec<SampledKey> {
-    views::sample_keys(session.site(cluster), limit)
+    views::sample_keys(session.cluster_nodes(cluster), limit)
 }
 
 /// The last change of each analysis up to the current time.

@@ -150,7 +150,7 @@ pub fn analysis_view(cluster: ClusterView<'_, PlacementAnalyzer>) -> Option<Anal
     let mut density = keys.density().to_vec();
     density.resize(DENSITY_BUCKETS, 0);
     if let Some(hash_space) =
-        hash_space.filter(|hash_space| *hash_space != HashSpace::Wide(HashFunction::Xxh3))
+        hash_space.filter(|hash_space| *hash_space != HashSpace::Hash64(HashFunction::Xxh3))
     {
         density.fill(0);
         for index in 0..keys.len() {
@@ -197,7 +197,7 @@ pub fn analysis_view(cluster: ClusterView<'_, PlacementAnalyzer>) -> Option<Anal
         },
         moved: report.moved,
         total_moved: report.total_moved,
-        total_expected: report.total_expected,
+        total_expected: report.total_expected_ppm,
         change: describe_change(report),
         moves: named_moves(report),
         fan_out: report.effective_fan_out(),
@@ -226,8 +226,10 @@ pub fn sample_keys(cluster: ClusterView<'_, PlacementAnalyzer>, limit: usize) ->
         .step_by(step)
         .map(|index| SampledKey {
             key: String::from_utf8_lossy(keys.key(index)).into_owned(),
-            position: hash_space
-                .map_or_else(|| keys.positions()[index], |c| c.position(keys.hashed_key(index))),
+            position: hash_space.map_or_else(
+                || keys.positions()[index],
+                |space| space.position(keys.hashed_key(index)),
+            ),
             node: analyzer.owners()[index],
             previous_node: analyzer.previous_owners()[index],
         })
@@ -240,7 +242,7 @@ pub fn comparison_row(cluster: ClusterView<'_, PlacementAnalyzer>) -> Option<Com
     let analyzer = analyzer(cluster)?;
     let report = analyzer.report()?;
     let (balance, spread) = balance_and_spread(report);
-    let (joins, leaves) = analyzer.join_and_leave_movement();
+    let (moved_on_join, moved_on_leave) = analyzer.join_and_leave_movement();
     let number = |millionths, unit| Number { millionths, unit };
     Some(ComparisonRow {
         name: String::from(cluster.name()),
@@ -248,8 +250,8 @@ pub fn comparison_row(cluster: ClusterView<'_, PlacementAnalyzer>) -> Option<Com
         cells: alloc::vec![
             number(balance, DisplayUnit::Ratio),
             number(spread, DisplayUnit::Ratio),
-            number(i64::from(joins), DisplayUnit::Share),
-            number(i64::from(leaves), DisplayUnit::Share),
+            number(i64::from(moved_on_join), DisplayUnit::Percent),
+            number(i64::from(moved_on_leave), DisplayUnit::Percent),
             number(i64::from(report.effective_fan_out()) * 1_000, DisplayUnit::Ratio),
             number(report.routing_bytes as i64 * 1_000_000, DisplayUnit::Bytes),
         ],
@@ -269,14 +271,14 @@ pub fn benchmark_lookups(
     if keys.is_empty() {
         return (0, 0);
     }
-    let (mut sum, mut bytes) = (0, 0);
+    let (mut checksum, mut bytes) = (0, 0);
     for done in 0..count {
         let hashed_key = keys.hashed_key(done % keys.len());
         bytes += hashed_key.key.len();
         if bytes > MAX_KEY_BYTES {
-            return (done, sum);
+            return (done, checksum);
         }
-        sum += placement.owner(hashed_key).map_or(0, |node| u64::from(node.0));
+        checksum += placement.owner(hashed_key).map_or(0, |node| u64::from(node.0));
     }
-    (count, sum)
+    (count, checksum)
 }

@@ -16,6 +16,14 @@ pub enum Bug {
 pub const BUGS: &[(Bug, &str, &str)] = &[
     (Bug::NoTombstones, "no-tombstones", "a delete removes the record without writing a tombstone"),
     (Bug::DropHints, "drop-hints", "a node acknowledges a hint without storing it"),
-    (Bug::BlindRepair, "repair-ignores-versions", "read repair propagates the first response, ignoring versions"),
-    (Bug::SloppyStrict, "hints-count-as-replicas", "a hint on a fallback node counts as a replica acknowledgement"),
+    (
+        Bug::BlindRepair,
+        "repair-ignores-versions",
+        "read repair propagates the first response, ignoring versions",
+    ),
+    (
+        Bug::SloppyStrict,
+        "hints-count-as-replicas",
+        "a hint on a fallback node counts as a replica acknowledgement",
+    ),
 ];

@@ -3,7 +3,7 @@
 use super::layout::{Layout, NODE_WEIGHT, VNODES};
 use super::record::Record;
 use super::router::{ClientConfig, QuorumRouterConfig};
-use super::{Config, Durable, Process, Request, Spec, fact, keywords};
+use super::{Config, Durable, Process, Request, Spec, inspect, keywords};
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -103,10 +103,10 @@ impl Setup for Spec {
     fn command_request(
         _: &RepairCommand,
         _: &mut Self::Built,
-        site: ClusterView<'_, Process>,
+        cluster: ClusterView<'_, Process>,
         node: NodeId,
     ) -> Option<Request> {
-        matches!(site.config(node)?, Config::Node(_)).then_some(Request::Repair)
+        matches!(cluster.config(node)?, Config::Node(_)).then_some(Request::Repair)
     }
 
     fn parse_mode(reader: &mut Reader<'_, '_>) -> ParseResult<ConsistencyLevel> {
@@ -120,21 +120,25 @@ impl Setup for Spec {
     }
 
     fn chapters() -> Vec<ReferenceSection> {
-        let option = |(keyword, meaning): KeywordDoc| {
-            let example = ReferenceSection::example((keyword, meaning));
+        let option_example = |(keyword, description): KeywordDoc| {
+            let example = ReferenceSection::example((keyword, description));
             match keyword {
                 "nodes" => format!("quorum   {example}"),
                 "siblings" | "lww" | "sloppy" => format!("quorum   5 nodes, {keyword}"),
                 _ => format!("quorum   5 nodes, {example}"),
             }
         };
-        let level = |(keyword, _): KeywordDoc| match keyword {
+        let level_example = |(keyword, _): KeywordDoc| match keyword {
             "ANY" => String::from("at 1s    c1: put x 1 by ANY"),
             keyword => format!("at 1s    c1: get x by {keyword}"),
         };
         Vec::from([
-            ReferenceSection::new("Quorum cluster options", keywords::OPTIONS, option),
-            ReferenceSection::new("Consistency levels", keywords::CONSISTENCY_LEVELS, level),
+            ReferenceSection::new("Quorum cluster options", keywords::OPTIONS, option_example),
+            ReferenceSection::new(
+                "Consistency levels",
+                keywords::CONSISTENCY_LEVELS,
+                level_example,
+            ),
         ])
     }
 
@@ -173,19 +177,19 @@ impl Setup for Spec {
     }
 
     fn locate_key(
-        site: ClusterView<'_, Process>,
+        cluster: ClusterView<'_, Process>,
         state: &QuorumCluster,
         key: &str,
     ) -> Option<KeyLocation> {
         let key = Key::new(key);
         let replicas = state.layout.preference_list(&key).replicas;
-        let owners = replicas.into_iter().map(|node| site.node_table().name(node)).collect();
+        let owners = replicas.into_iter().map(|node| cluster.node_table().name(node)).collect();
         let steps = explain::ring_steps(key.position(), state.layout.points());
         Some(KeyLocation { position: key.position(), steps, owners })
     }
 
     fn badges(process: &Process) -> Vec<String> {
-        fact::badges(process)
+        inspect::badges(process)
     }
 
     fn placement_view(_: ClusterView<'_, Process>, state: &QuorumCluster) -> Option<PlacementView> {
@@ -228,9 +232,9 @@ impl Setup for Spec {
         Some(Config::Client(Rc::new(config)))
     }
 
-    fn admin_request(order: &AdminCommand) -> Option<Request> {
-        Some(match order {
-            AdminCommand::SetWorkload(work) => Request::SetWorkload(work.clone()),
+    fn admin_request(command: &AdminCommand) -> Option<Request> {
+        Some(match command {
+            AdminCommand::SetWorkload(workload) => Request::SetWorkload(workload.clone()),
             AdminCommand::Leave | AdminCommand::Weight(_) => return None,
         })
     }
@@ -242,12 +246,12 @@ impl Setup for Spec {
                 Request::Put(key.clone(), Box::new(value.clone()), None)
             }
             ClientOperation::Batch(ops, mode) => {
-                let [Op { verb, key, value, .. }] = &**ops else { return None };
-                if let (OpKind::Scan(count), None) = (verb, mode) {
-                    return Some(Request::Scan(key.clone(), *count));
+                let [Op { kind, key, value, .. }] = &**ops else { return None };
+                if let (OpKind::Scan(count), None) = (kind, mode) {
+                    return Some(Request::Scan { from: key.clone(), count: *count });
                 }
                 let level = Some(*mode.as_ref()?.get::<Process>()?);
-                match verb {
+                match kind {
                     // `ANY` applies only to writes: hints do not serve reads.
                     OpKind::Get if level == Some(ConsistencyLevel::Any) => return None,
                     OpKind::Get => Request::Get(key.clone(), level),
@@ -264,6 +268,6 @@ impl Setup for Spec {
 }
 
 fn node_location(short_name: &str, builder: &Builder<'_, Process>) -> quorum::NodeLocation {
-    let site = builder.location(short_name, &builder.full_name(short_name));
-    quorum::NodeLocation { region: site.region.into(), rack: site.rack.into() }
+    let location = builder.location(short_name, &builder.full_name(short_name));
+    quorum::NodeLocation { region: location.region.into(), rack: location.rack.into() }
 }

@@ -73,32 +73,34 @@ pub fn message(message: &Message, nodes: &NodeTable) -> String {
         }
         Message::Rebuilding { .. } => format!("{kind}: read refused after a disk wipe"),
         Message::CompareTree { .. } => format!("{kind}: Merkle tree"),
-        Message::TreeDiff(it) => {
+        Message::TreeDiff(diff) => {
             format!(
                 "{kind} in {}, {}",
-                pluralize(it.leaves.len(), "hash range"),
-                pluralize(it.records.len(), "record")
+                pluralize(diff.leaves.len(), "hash range"),
+                pluralize(diff.records.len(), "record")
             )
         }
         Message::MissingRecords { records } | Message::ReadRangeReply { records, .. } => {
             format!("{kind}: {}", pluralize(records.len(), "record"))
         }
-        Message::RebuildReply(it) => format!("{kind}: {}", pluralize(it.records.len(), "record")),
+        Message::RebuildReply(page) => {
+            format!("{kind}: {}", pluralize(page.records.len(), "record"))
+        }
     }
 }
 
 #[must_use]
 pub fn timer(timer: Timer) -> &'static str {
     match timer {
-        Timer::QuorumTimeout(_) => "quorum timeout",
-        Timer::LocalWriteDurable(_) => "local write synced",
-        Timer::LocalHintDurable(_) => "local hint synced",
+        Timer::QuorumTimeout { .. } => "quorum timeout",
+        Timer::LocalWriteDurable { .. } => "local write synced",
+        Timer::LocalHintDurable { .. } => "local hint synced",
         Timer::Handoff => "hinted handoff due",
         Timer::AntiEntropy => "anti-entropy due",
         Timer::TombstoneGc => "tombstone GC due",
         Timer::Rebuild => "rebuild progress check",
         Timer::NextOp => "next operation due",
-        Timer::Timeout(_) => "request timeout",
+        Timer::Timeout { .. } => "request timeout",
     }
 }
 
@@ -106,7 +108,7 @@ pub fn timer(timer: Timer) -> &'static str {
 pub fn request(request: &Request) -> String {
     match request {
         Request::Get(key, level) => format!("get {}{}", key.text(), level_suffix(*level)),
-        Request::Scan(from, count) => format!("scan {} {count}", from.text()),
+        Request::Scan { from, count } => format!("scan {} {count}", from.text()),
         Request::Put(key, value, level) => {
             format!("put {} {}{}", key.text(), value.format(), level_suffix(*level))
         }
@@ -128,8 +130,8 @@ pub fn event(event: &QuorumEvent, nodes: &NodeTable) -> EventDescription {
         QuorumEvent::ReadInvoked { key, .. } => {
             (TimelineLane::Network, "read-started", format!("reads {}", key.text()))
         }
-        QuorumEvent::WriteInvoked(it) => {
-            (TimelineLane::Network, "write-started", format!("writes {}", it.key.text()))
+        QuorumEvent::WriteInvoked(write) => {
+            (TimelineLane::Network, "write-started", format!("writes {}", write.key.text()))
         }
         QuorumEvent::VersionRaised { .. } => (
             TimelineLane::Network,
@@ -139,7 +141,11 @@ pub fn event(event: &QuorumEvent, nodes: &NodeTable) -> EventDescription {
         QuorumEvent::ReadCompleted { versions, copies, .. } => (
             TimelineLane::Network,
             "read-completed",
-            format!("read {} from {}", pluralize(versions.len(), "value"), pluralize(*copies, "replica")),
+            format!(
+                "read {} from {}",
+                pluralize(versions.len(), "value"),
+                pluralize(*copies, "replica")
+            ),
         ),
         QuorumEvent::WriteAcked { copies, hints, .. } => (
             TimelineLane::Network,
@@ -159,14 +165,20 @@ pub fn event(event: &QuorumEvent, nodes: &NodeTable) -> EventDescription {
             (TimelineLane::Network, "abandoned", String::from("abandons the operation"))
         }
         QuorumEvent::Coordinated(write) => {
-            let text =
-                format!("replicates {} to {}", write.key.text(), node_names(&write.replicas, nodes));
+            let text = format!(
+                "replicates {} to {}",
+                write.key.text(),
+                node_names(&write.replicas, nodes)
+            );
             (TimelineLane::Network, "coordinated", text)
         }
         QuorumEvent::QuorumFailed { key, received, needed } => (
             TimelineLane::Protocol,
             "quorum-failed",
-            format!("quorum not reached for {}: {received} of {needed} required responses", key.text()),
+            format!(
+                "quorum not reached for {}: {received} of {needed} required responses",
+                key.text()
+            ),
         ),
         QuorumEvent::Stored(record, _) => {
             (TimelineLane::Network, "stored", format!("stores {}", format_record(record)))
@@ -176,13 +188,15 @@ pub fn event(event: &QuorumEvent, nodes: &NodeTable) -> EventDescription {
             "hinted",
             format!("stores a hint of {} for {}", record.key.text(), name(replica)),
         ),
-        QuorumEvent::HintDelivered { replica, key, .. } => {
-            (TimelineLane::Protocol, "hint-delivered", format!("delivered a hint of {} to {}", key.text(), name(replica)))
-        }
-        QuorumEvent::HintsExpired { numbers } => (
+        QuorumEvent::HintDelivered { replica, key, .. } => (
+            TimelineLane::Protocol,
+            "hint-delivered",
+            format!("delivered a hint of {} to {}", key.text(), name(replica)),
+        ),
+        QuorumEvent::HintsExpired { hint_ids } => (
             TimelineLane::Protocol,
             "hint-expired",
-            format!("drops {}", pluralize(numbers.len(), "expired hint")),
+            format!("drops {}", pluralize(hint_ids.len(), "expired hint")),
         ),
         QuorumEvent::Siblings { key, count } => (
             TimelineLane::Protocol,
@@ -194,9 +208,11 @@ pub fn event(event: &QuorumEvent, nodes: &NodeTable) -> EventDescription {
             "read-repair",
             format!("read-repairs {} on {}", key.text(), node_names(stale, nodes)),
         ),
-        QuorumEvent::TreesCompared { peer, differing_leaves: 0, .. } => {
-            (TimelineLane::Network, "merkle-compared", format!("Merkle tree matches {}", name(peer)))
-        }
+        QuorumEvent::TreesCompared { peer, differing_leaves: 0, .. } => (
+            TimelineLane::Network,
+            "merkle-compared",
+            format!("Merkle tree matches {}", name(peer)),
+        ),
         QuorumEvent::TreesCompared { peer, differing_leaves, hashes } => (
             TimelineLane::Protocol,
             "merkle-compared",
@@ -215,13 +231,13 @@ pub fn event(event: &QuorumEvent, nodes: &NodeTable) -> EventDescription {
         QuorumEvent::Removed(key) => {
             (TimelineLane::Network, "removed", format!("removes {}", key.text()))
         }
-        QuorumEvent::Booted(it) => (
+        QuorumEvent::Booted(disk) => (
             TimelineLane::Network,
             "booted",
             format!(
                 "recovers {} and {} from disk",
-                pluralize(it.records.len(), "record"),
-                pluralize(it.hints.len(), "hint")
+                pluralize(disk.records.len(), "record"),
+                pluralize(disk.hints.len(), "hint")
             ),
         ),
     };

@@ -40,8 +40,8 @@ pub enum QuorumInvariant {
 }
 
 impl Invariant<Process> for QuorumInvariant {
-    fn from_keyword(word: &str) -> Option<Self> {
-        Some(match word {
+    fn from_keyword(keyword: &str) -> Option<Self> {
+        Some(match keyword {
             "quorum-intersection" => Self::ReadsLatestWrite,
             "no-lost-writes" => Self::Durability,
             "converged" => Self::Converged,
@@ -57,29 +57,29 @@ impl Invariant<Process> for QuorumInvariant {
         }
     }
 
-    fn holds(self, store: CheckInput<'_, NoMonitor, QuorumMetrics>) -> bool {
-        store.metrics.checker.holds(self)
+    fn holds(self, input: CheckInput<'_, NoMonitor, QuorumMetrics>) -> bool {
+        input.metrics.checker.holds(self)
     }
 
     fn vacuous_reason(
         self,
-        store: CheckInput<'_, NoMonitor, QuorumMetrics>,
+        input: CheckInput<'_, NoMonitor, QuorumMetrics>,
     ) -> Option<&'static str> {
-        store.metrics.checker.untested_reason(self)
+        input.metrics.checker.untested_reason(self)
     }
 
     fn describe(
         self,
-        stores: &[CheckInput<'_, NoMonitor, QuorumMetrics>],
+        inputs: &[CheckInput<'_, NoMonitor, QuorumMetrics>],
         _: &NodeTable,
     ) -> String {
-        let worst = stores.iter().find(|store| !self.holds(**store)).or(stores.first());
-        worst.map_or_else(String::new, |store| store.metrics.checker.summary(self))
+        let reported = inputs.iter().find(|input| !self.holds(**input)).or(inputs.first());
+        reported.map_or_else(String::new, |input| input.metrics.checker.summary(self))
     }
 
-    fn evidence(self, stores: &[CheckInput<'_, NoMonitor, QuorumMetrics>]) -> Vec<u32> {
-        let broken = stores.iter().flat_map(|store| store.metrics.checker.violations());
-        broken.filter(|it| it.invariant == self).map(|it| it.seq).take(1).collect()
+    fn evidence(self, inputs: &[CheckInput<'_, NoMonitor, QuorumMetrics>]) -> Vec<u32> {
+        let violations = inputs.iter().flat_map(|input| input.metrics.checker.violations());
+        violations.filter(|it| it.invariant == self).map(|it| it.seq).take(1).collect()
     }
 }
 
@@ -95,19 +95,19 @@ pub struct Violation {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct InvariantCoverage {
     /// Reads required to observe the last write.
-    pub reads: u64,
+    pub checked_reads: u64,
     /// The subset of `checked_reads` served by a local quorum.
     pub local_reads: u64,
     /// The subset of `checked_reads` that missed the write.
     pub stale_reads: u64,
     /// Copies of acknowledged writes that were lost.
-    pub losses: u64,
+    pub lost_copies: u64,
     /// Acknowledged writes that lost every copy to disk faults; not a violation.
-    pub total_losses: u64,
+    pub excused_lost_writes: u64,
     /// Times a key converged after diverging for at least `MIN_DIVERGENCE`.
     pub reconverged: u64,
     /// Reads required to observe a delete.
-    pub deletes: u64,
+    pub reads_after_delete: u64,
 }
 
 /// A client and its operation number.
@@ -174,18 +174,20 @@ impl QuorumChecker {
         let coverage = self.coverage;
         let (count, message) = match invariant {
             QuorumInvariant::ReadsLatestWrite => (
-                coverage.reads,
+                coverage.checked_reads,
                 "no read quorum had to intersect the quorum of an earlier acknowledged write",
             ),
             QuorumInvariant::Durability => {
-                (coverage.losses, "no copy of an acknowledged write was lost")
+                (coverage.lost_copies, "no copy of an acknowledged write was lost")
             }
-            QuorumInvariant::Converged => {
-                (coverage.reconverged, "no key converged after its replicas had diverged for at least 100 ms")
-            }
-            QuorumInvariant::NoResurrection => {
-                (coverage.deletes, "no read quorum had to intersect the quorum of an earlier delete")
-            }
+            QuorumInvariant::Converged => (
+                coverage.reconverged,
+                "no key converged after its replicas had diverged for at least 100 ms",
+            ),
+            QuorumInvariant::NoResurrection => (
+                coverage.reads_after_delete,
+                "no read quorum had to intersect the quorum of an earlier delete",
+            ),
         };
         (count == 0).then_some(message)
     }
@@ -198,26 +200,40 @@ impl QuorumChecker {
         {
             return first.message.clone();
         }
-        let InvariantCoverage { reads, losses, total_losses, reconverged, deletes, .. } =
-            self.coverage;
+        let InvariantCoverage {
+            checked_reads,
+            lost_copies,
+            excused_lost_writes,
+            reconverged,
+            reads_after_delete,
+            ..
+        } = self.coverage;
         match invariant {
             QuorumInvariant::ReadsLatestWrite => {
-                format!("{} checked, none missed the latest write", pluralize(reads, "read"))
+                format!(
+                    "{} checked, none missed the latest write",
+                    pluralize(checked_reads, "read")
+                )
             }
-            QuorumInvariant::Durability if total_losses > 0 => {
-                let (lost, writes) =
-                    (pluralize(losses, "copy"), pluralize(total_losses, "acknowledged write"));
+            QuorumInvariant::Durability if excused_lost_writes > 0 => {
+                let (lost, writes) = (
+                    pluralize(lost_copies, "copy"),
+                    pluralize(excused_lost_writes, "acknowledged write"),
+                );
                 format!("{lost} lost; disk faults destroyed every copy of {writes}")
             }
             QuorumInvariant::Durability => {
-                format!("{} lost; all acknowledged writes survived", pluralize(losses, "copy"))
+                format!("{} lost; all acknowledged writes survived", pluralize(lost_copies, "copy"))
             }
             QuorumInvariant::Converged => {
                 let divergent_count = pluralize(self.divergent_count, "key");
                 format!("{divergent_count} with divergent replicas, {reconverged} reconverged")
             }
             QuorumInvariant::NoResurrection => {
-                format!("{} checked after a delete, none returned a deleted value", pluralize(deletes, "read"))
+                format!(
+                    "{} checked after a delete, none returned a deleted value",
+                    pluralize(reads_after_delete, "read")
+                )
             }
         }
     }
@@ -240,12 +256,12 @@ impl QuorumChecker {
             QuorumEvent::ReadInvoked { op, key, required } => {
                 self.on_invoke((node, *op), key, None, (*required, false));
             }
-            QuorumEvent::WriteInvoked(it) => {
+            QuorumEvent::WriteInvoked(write) => {
                 self.on_invoke(
-                    (node, it.op),
-                    &it.key,
-                    Some(it.version),
-                    (it.required, it.hints_count),
+                    (node, write.op),
+                    &write.key,
+                    Some(write.version),
+                    (write.required, write.counts_hints),
                 );
             }
             QuorumEvent::VersionRaised { op, version } => {
@@ -263,36 +279,36 @@ impl QuorumChecker {
                     pending.local_replicas = Some(replicas.clone());
                 }
             }
-            QuorumEvent::ReadCompleted { op, versions, alive, copies } => {
-                self.on_read_completed((node, *op), versions, *alive, *copies, seq);
+            QuorumEvent::ReadCompleted { op, versions, live_count, copies } => {
+                self.on_read_completed((node, *op), versions, *live_count, *copies, seq);
             }
             QuorumEvent::Stored(record, _) => self.on_stored(node, record, at, seq),
-            QuorumEvent::HintStored { number, record, .. } => {
+            QuorumEvent::HintStored { hint_id, record, .. } => {
                 let state = self.key_state(&record.key);
                 state.hints.retain(|(hint_holder, stored_id, _)| {
-                    (*hint_holder, *stored_id) != (node, *number)
+                    (*hint_holder, *stored_id) != (node, *hint_id)
                 });
-                state.hints.push((node, *number, record.cells.clone()));
+                state.hints.push((node, *hint_id, record.cells.clone()));
                 state.mark_restored(node, &record.cells);
             }
-            QuorumEvent::HintDelivered { number, key, .. } => {
+            QuorumEvent::HintDelivered { hint_id, key, .. } => {
                 let state = self.key_state(key);
                 state.hints.retain(|(hint_holder, stored_id, _)| {
-                    (*hint_holder, *stored_id) != (node, *number)
+                    (*hint_holder, *stored_id) != (node, *hint_id)
                 });
             }
-            QuorumEvent::HintsExpired { numbers } => {
+            QuorumEvent::HintsExpired { hint_ids } => {
                 // Hint expiry is not a disk fault, so it cannot excuse a lost write.
-                let is_expired = |hint_holder: NodeId, number: u64| {
-                    hint_holder == node && numbers.contains(&number)
+                let is_expired = |hint_holder: NodeId, hint_id: u64| {
+                    hint_holder == node && hint_ids.contains(&hint_id)
                 };
                 let mut keys = Vec::new();
                 self.keys.for_each_mut(|state| {
-                    let before = state.hints.len();
+                    let previous_len = state.hints.len();
                     state
                         .hints
-                        .retain(|(hint_holder, number, _)| !is_expired(*hint_holder, *number));
-                    if state.hints.len() < before {
+                        .retain(|(hint_holder, hint_id, _)| !is_expired(*hint_holder, *hint_id));
+                    if state.hints.len() < previous_len {
                         keys.push(state.key.clone());
                     }
                 });
@@ -306,9 +322,9 @@ impl QuorumChecker {
                 state.holders.retain(|(holder, _)| *holder != node);
                 self.update_divergence(key, at);
             }
-            QuorumEvent::Booted(it) => {
-                self.register_preloaded(&it.records, &it.replicas);
-                self.on_boot(node, (&it.records, &it.hints), it.wiped, at, seq);
+            QuorumEvent::Booted(disk) => {
+                self.register_preloaded(&disk.records, &disk.replicas);
+                self.on_boot(node, (&disk.records, &disk.hints), disk.wiped, at, seq);
             }
             QuorumEvent::QuorumFailed { .. }
             | QuorumEvent::Siblings { .. }

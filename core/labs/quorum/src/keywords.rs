@@ -3,10 +3,8 @@
 use shardlab_base::text::KeywordDoc;
 
 /// Statements that declare a cluster.
-pub const STATEMENTS: &[KeywordDoc] = &[(
-    "quorum",
-    "a leaderless store with N replicas per key, write quorum W and read quorum R",
-)];
+pub const STATEMENTS: &[KeywordDoc] =
+    &[("quorum", "a leaderless store with N replicas per key, write quorum W and read quorum R")];
 
 pub const EXAMPLES: &[KeywordDoc] =
     &[("quorum", "quorum   5 nodes, 3 replicas, read 2, write 2, sloppy")];
@@ -72,7 +70,10 @@ pub const METRICS: &[KeywordDoc] = &[
     ("tombstones-purged", "tombstones purged, summed over all replicas"),
     ("quorum-failures", "attempts in which a coordinator failed to reach a quorum"),
     ("divergent-keys", "keys whose replicas currently diverge"),
-    ("checked-reads", "reads required by quorum intersection to observe the latest acknowledged write"),
+    (
+        "checked-reads",
+        "reads required by quorum intersection to observe the latest acknowledged write",
+    ),
     ("missed-reads", "reads that missed the latest acknowledged write despite quorum intersection"),
 ];
 
@@ -85,10 +86,16 @@ pub const INVARIANTS: &[KeywordDoc] = &[
         "a read observes the latest acknowledged write if their quorums intersect and no other \
          write was concurrent",
     ),
-    ("no-lost-writes", "an acknowledged write survives while fewer disks fail than acknowledged it"),
+    (
+        "no-lost-writes",
+        "an acknowledged write survives while fewer disks fail than acknowledged it",
+    ),
     ("converged", "the replicas of each key hold the same values at the end of the run"),
-    ("no-resurrection", "a read whose quorum intersects that of an acknowledged delete never \
-     returns the deleted value"),
+    (
+        "no-resurrection",
+        "a read whose quorum intersects that of an acknowledged delete never \
+     returns the deleted value",
+    ),
 ];
 
 pub const SUGGESTED_EXPECTATION: &str = "expect quorum-intersection";

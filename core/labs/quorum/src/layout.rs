@@ -4,7 +4,7 @@ use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
-use shardlab_placement::ring::shares;
+use shardlab_placement::ring::shares_ppm;
 use shardlab_placement::{NodeSpec, Placement, Ring};
 use shardlab_quorum::{NodeLocation, PreferenceList};
 use shardlab_storage::Key;
@@ -19,7 +19,7 @@ pub(crate) const NODE_WEIGHT: u32 = 100;
 #[derive(Clone, Debug)]
 pub struct Layout {
     ring: Ring,
-    sites: BTreeMap<NodeId, NodeLocation>,
+    locations: BTreeMap<NodeId, NodeLocation>,
     /// Pairs of region ID and replica count.
     copies_per_region: Vec<(u32, usize)>,
 }
@@ -28,26 +28,27 @@ impl Layout {
     /// Divides `copies` evenly among the regions; the lowest-numbered regions get the remainder.
     #[must_use]
     pub fn new(nodes: &[(NodeId, Rc<str>, NodeLocation)], copies: usize) -> Self {
-        let (mut ring, mut sites) = (Ring::new(VNODES), BTreeMap::new());
+        let (mut ring, mut locations) = (Ring::new(VNODES), BTreeMap::new());
         let mut regions: Vec<u32> = Vec::new();
-        for (node, name, site) in nodes {
+        for (node, name, location) in nodes {
             ring.join(&NodeSpec { node: *node, name, weight: NODE_WEIGHT });
-            sites.insert(*node, *site);
-            if !regions.contains(&site.region) {
-                regions.push(site.region);
+            locations.insert(*node, *location);
+            if !regions.contains(&location.region) {
+                regions.push(location.region);
             }
         }
         regions.sort();
-        let count = regions.len().max(1);
-        let copies_in = |index: usize| copies / count + usize::from(index < copies % count);
+        let region_count = regions.len().max(1);
+        let copies_in =
+            |index: usize| copies / region_count + usize::from(index < copies % region_count);
         let copies =
             regions.iter().enumerate().map(|(index, region)| (*region, copies_in(index))).collect();
-        Self { ring, sites, copies_per_region: copies }
+        Self { ring, locations, copies_per_region: copies }
     }
 
     /// All nodes, ordered by ID.
     pub fn nodes(&self) -> impl Iterator<Item = NodeId> {
-        self.sites.keys().copied()
+        self.locations.keys().copied()
     }
 
     /// Ring tokens, ordered by position.
@@ -60,12 +61,12 @@ impl Layout {
     #[must_use]
     pub fn shares(&self) -> BTreeMap<NodeId, u32> {
         let nodes: Vec<NodeId> = self.nodes().collect();
-        nodes.iter().copied().zip(shares(self.ring.points(), &nodes)).collect()
+        nodes.iter().copied().zip(shares_ppm(self.ring.points(), &nodes)).collect()
     }
 
     #[must_use]
     pub fn region(&self, node: NodeId) -> u32 {
-        self.sites.get(&node).map_or(0, |site| site.region)
+        self.locations.get(&node).map_or(0, |location| location.region)
     }
 
     /// The replicas and fallback nodes of `key`, clockwise from its position.
@@ -75,8 +76,8 @@ impl Layout {
         let first = points.partition_point(|(position, _)| *position < key.position());
         let (before, after) = points.split_at(first);
         let walk = after.iter().chain(before).map(|(_, node)| *node);
-        let site = |node| self.sites.get(&node).copied().unwrap_or_default();
-        PreferenceList::from_ring_walk(walk, site, &self.copies_per_region)
+        let location = |node| self.locations.get(&node).copied().unwrap_or_default();
+        PreferenceList::from_ring_walk(walk, location, &self.copies_per_region)
     }
 }
 
@@ -87,20 +88,21 @@ mod tests {
 
     #[test]
     fn replicas_are_spread_over_regions_and_nodes() {
-        let site = |number: u32| NodeLocation { region: number % 2 + 1, rack: number };
+        let location = |number: u32| NodeLocation { region: number % 2 + 1, rack: number };
         let nodes: Vec<(NodeId, Rc<str>, NodeLocation)> = (0..6)
-            .map(|number| (NodeId(number), format!("n{number}").as_str().into(), site(number)))
+            .map(|number| (NodeId(number), format!("n{number}").as_str().into(), location(number)))
             .collect();
         let layout = Layout::new(&nodes, 3);
-        let mut first = Vec::new();
+        let mut first_replicas = Vec::new();
         for number in 0..200 {
             let key = Key::new(&format!("k{number}"));
-            let found = layout.preference_list(&key);
-            assert_eq!((found.replicas.len(), found.fallbacks.len()), (3, 3));
-            let local = found.replicas.iter().filter(|node| layout.region(**node) == 1).count();
+            let preference = layout.preference_list(&key);
+            assert_eq!((preference.replicas.len(), preference.fallbacks.len()), (3, 3));
+            let local =
+                preference.replicas.iter().filter(|node| layout.region(**node) == 1).count();
             assert_eq!(local, 2);
-            first.push(found.replicas[0]);
+            first_replicas.push(preference.replicas[0]);
         }
-        assert!(layout.nodes().all(|node| first.contains(&node)));
+        assert!(layout.nodes().all(|node| first_replicas.contains(&node)));
     }
 }

@@ -23,7 +23,7 @@ extern crate alloc;
 pub mod bugs;
 pub mod build;
 pub mod display;
-pub mod fact;
+pub mod inspect;
 pub mod invariants;
 pub mod keywords;
 pub mod layout;
@@ -57,8 +57,8 @@ impl Lab for Process {
     const INFO: &LabInfo = &build::INFO;
     const BUGS: &[(bugs::Bug, &str, &str)] = bugs::BUGS;
     const FORMAT: Formatters<Self> = Formatters {
-        state: fact::state_rows,
-        disk: fact::disk_summary,
+        state: inspect::state_rows,
+        disk: inspect::disk_summary,
         message: display::message,
         message_kind: Message::kind,
         message_class: Message::class,

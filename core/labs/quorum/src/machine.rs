@@ -68,8 +68,8 @@ impl Machine for Process {
             Write::Hint(hint) => {
                 durable.hints.insert(hint.id, *hint);
             }
-            Write::RemoveHint(number) => {
-                durable.hints.remove(&number);
+            Write::RemoveHint { hint_id } => {
+                durable.hints.remove(&hint_id);
             }
             Write::RemoveKey(key) => {
                 durable.records.remove(&key);
@@ -94,7 +94,7 @@ impl Machine for Process {
             }
             Write::Record(_)
             | Write::Hint(_)
-            | Write::RemoveHint(_)
+            | Write::RemoveHint { .. }
             | Write::RemoveKey(_)
             | Write::RebuildComplete => None,
         }

@@ -3,7 +3,7 @@
 //! `op` is a client's operation ID. `token` correlates a request between nodes with its reply.
 //! A `Dot` identifies a write by its writer and a counter, as in dotted version vectors.
 
-use super::record::{Cell, Cells, CELL_OVERHEAD_BYTES, DOT_BYTES, Record, cells_bytes};
+use super::record::{CELL_OVERHEAD_BYTES, Cell, Cells, DOT_BYTES, Record, cells_bytes};
 use alloc::boxed::Box;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
@@ -89,7 +89,7 @@ pub struct WriteInvocation {
     /// Write quorum size.
     pub required: u32,
     /// Whether hints count toward the quorum.
-    pub hints_count: bool,
+    pub counts_hints: bool,
 }
 
 /// A node's disk contents at startup.
@@ -203,7 +203,7 @@ pub enum Message {
 
 tagged!(Message {
     0 Get { op, key, level },
-    1 Put(a),
+    1 Put(payload),
     2 GetReply { op, cells, copies },
     3 PutReply { op, copies, hints },
     4 Failed { op, received, needed },
@@ -213,11 +213,11 @@ tagged!(Message {
     8 ReplicateAck { token },
     9 HintStoreFull { token },
     10 CompareTree { tree },
-    11 TreeDiff(a),
+    11 TreeDiff(payload),
     12 MissingRecords { records },
     13 Rebuilding { token },
     14 Rebuild { token, after },
-    15 RebuildReply(a),
+    15 RebuildReply(payload),
     16 Scan { op, from, count },
     17 ScanReply { op, rows },
     18 ReadRange { token, from, count },
@@ -243,7 +243,7 @@ impl Message {
     /// Simulated wire size.
     #[must_use]
     pub fn bytes(&self) -> u64 {
-        let context = |vector: &VersionVector| DOT_BYTES * vector.dots().len() as u64;
+        let context_bytes = |vector: &VersionVector| DOT_BYTES * vector.dots().len() as u64;
         HEADER_BYTES
             + match self {
                 Self::Get { key, .. } | Self::Read { key, .. } => key.text().len() as u64,
@@ -251,16 +251,22 @@ impl Message {
                     put.key.text().len() as u64
                         + CELL_OVERHEAD_BYTES
                         + put.cell.value.bytes()
-                        + context(&put.context)
+                        + context_bytes(&put.context)
                 }
                 Self::GetReply { cells, .. } | Self::ReadReply { cells, .. } => cells_bytes(cells),
                 Self::Replicate { record, .. } => record.bytes(),
                 Self::CompareTree { tree } => tree.bytes(),
-                Self::TreeDiff(diff) => 2 * POSITION_BYTES + LEAF_INDEX_BYTES * diff.leaves.len() as u64 + records_bytes(&diff.records),
+                Self::TreeDiff(diff) => {
+                    2 * POSITION_BYTES
+                        + LEAF_INDEX_BYTES * diff.leaves.len() as u64
+                        + records_bytes(&diff.records)
+                }
                 Self::MissingRecords { records } | Self::ReadRangeReply { records, .. } => {
                     records_bytes(records)
                 }
-                Self::RebuildReply(page) => TOKEN_BYTES + 2 * POSITION_BYTES + records_bytes(&page.records),
+                Self::RebuildReply(page) => {
+                    TOKEN_BYTES + 2 * POSITION_BYTES + records_bytes(&page.records)
+                }
                 Self::Scan { from, .. } | Self::ReadRange { from, .. } => {
                     SCAN_LIMIT_BYTES + from.text().len() as u64
                 }
@@ -279,11 +285,11 @@ impl Message {
     pub fn entries(&self) -> u64 {
         match self {
             Self::Put(_) | Self::Replicate { .. } => 1,
-            Self::TreeDiff(it) => it.records.len() as u64,
+            Self::TreeDiff(diff) => diff.records.len() as u64,
             Self::MissingRecords { records } | Self::ReadRangeReply { records, .. } => {
                 records.len() as u64
             }
-            Self::RebuildReply(it) => it.records.len() as u64,
+            Self::RebuildReply(page) => page.records.len() as u64,
             Self::Scan { count, .. } | Self::ReadRange { count, .. } => u64::from(*count),
             Self::Get { .. }
             | Self::ScanReply { .. }
@@ -362,9 +368,15 @@ impl Message {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Timer {
     /// A coordinator's wait for replicas has elapsed.
-    QuorumTimeout(u32),
-    LocalWriteDurable(u32),
-    LocalHintDurable(u32),
+    QuorumTimeout {
+        token: u32,
+    },
+    LocalWriteDurable {
+        token: u32,
+    },
+    LocalHintDurable {
+        token: u32,
+    },
     Handoff,
     AntiEntropy,
     TombstoneGc,
@@ -373,18 +385,20 @@ pub enum Timer {
     /// A client's next workload operation is due.
     NextOp,
     /// A client's request has timed out.
-    Timeout(u32),
+    Timeout {
+        op: u32,
+    },
 }
 
 tagged!(Timer {
-    0 QuorumTimeout(a),
+    0 QuorumTimeout { token },
     1 Handoff,
     2 AntiEntropy,
     3 TombstoneGc,
     4 NextOp,
-    5 Timeout(a),
-    6 LocalWriteDurable(a),
-    7 LocalHintDurable(a),
+    5 Timeout { op },
+    6 LocalWriteDurable { token },
+    7 LocalHintDurable { token },
     8 Rebuild,
 });
 
@@ -399,15 +413,18 @@ pub enum Request {
     /// Runs anti-entropy with all peers immediately.
     Repair,
     /// Reads up to `count` keys, starting at `from`.
-    Scan(Key, u16),
+    Scan {
+        from: Key,
+        count: u16,
+    },
 }
 
 tagged!(Request {
     0 Get(a, b),
     1 Put(a, b, c),
-    2 SetWorkload(a),
+    2 SetWorkload(payload),
     3 Repair,
-    4 Scan(a, b),
+    4 Scan { from, count },
 });
 
 /// Trace events that feed the checker, the metrics and the UI.
@@ -429,7 +446,7 @@ pub enum QuorumEvent {
         op: u32,
         versions: Rc<[Version]>,
         /// Number of `versions` that are not tombstones.
-        alive: u32,
+        live_count: u32,
         /// Number of replicas that responded.
         copies: u32,
     },
@@ -459,17 +476,17 @@ pub enum QuorumEvent {
     /// A hint for `replica` became durable.
     HintStored {
         /// Hint ID, local to the node.
-        number: u64,
+        hint_id: u64,
         replica: NodeId,
         record: Rc<Record>,
     },
     HintDelivered {
-        number: u64,
+        hint_id: u64,
         replica: NodeId,
         key: Key,
     },
     HintsExpired {
-        numbers: Rc<[u64]>,
+        hint_ids: Rc<[u64]>,
     },
     /// A read returned concurrent values.
     Siblings {
@@ -494,22 +511,22 @@ pub enum QuorumEvent {
 
 tagged!(QuorumEvent {
     0 ReadInvoked { op, key, required },
-    16 WriteInvoked(a),
-    1 ReadCompleted { op, versions, alive, copies },
+    16 WriteInvoked(payload),
+    1 ReadCompleted { op, versions, live_count, copies },
     2 WriteAcked { op, dot, copies, hints },
     3 Abandoned { op },
-    4 Coordinated(a),
+    4 Coordinated(payload),
     5 QuorumFailed { key, received, needed },
     6 Stored(a, b),
-    7 HintStored { number, replica, record },
-    8 HintDelivered { number, replica, key },
-    9 HintsExpired { numbers },
+    7 HintStored { hint_id, replica, record },
+    8 HintDelivered { hint_id, replica, key },
+    9 HintsExpired { hint_ids },
     10 Siblings { key, count },
     11 ReadRepair { key, stale },
     12 TreesCompared { peer, differing_leaves, hashes },
-    13 TombstonePurged(a),
-    14 Removed(a),
-    15 Booted(a),
+    13 TombstonePurged(payload),
+    14 Removed(payload),
+    15 Booted(payload),
     17 LocalQuorumUsed { op, replicas },
     18 VersionRaised { op, version },
 });
@@ -519,7 +536,9 @@ pub enum Write {
     Record(Box<Record>),
     Records(Rc<Vec<Record>>),
     Hint(Box<Hint<Record>>),
-    RemoveHint(u64),
+    RemoveHint {
+        hint_id: u64,
+    },
     RemoveKey(Box<Key>),
     /// Restores the initialization marker of a wiped disk.
     RebuildComplete,
@@ -532,7 +551,7 @@ impl Write {
             Self::Record(record) => record.bytes(),
             Self::Records(records) => records_bytes(records),
             Self::Hint(hint) => HINT_OVERHEAD_BYTES + hint.payload.bytes(),
-            Self::RemoveHint(_) | Self::RemoveKey(_) | Self::RebuildComplete => CONTROL_BYTES,
+            Self::RemoveHint { .. } | Self::RemoveKey(_) | Self::RebuildComplete => CONTROL_BYTES,
         }
     }
 }

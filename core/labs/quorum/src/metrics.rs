@@ -35,20 +35,20 @@ impl QuorumMetrics {
     fn track_hint(
         &mut self,
         node: NodeId,
-        number: u64,
+        hint_id: u64,
         record: &Record,
         at: Time,
         common: &mut CommonMetrics,
     ) {
         if let Some(item) = record.newest_item() {
-            common.ledger.record_hint(node, number, &item, at);
-            self.pending_hints.insert((node, number), item.key);
+            common.ledger.record_hint(node, hint_id, &item, at);
+            self.pending_hints.insert((node, hint_id), item.key);
         }
     }
 
-    fn untrack_hint(&mut self, node: NodeId, number: u64, at: Time, common: &mut CommonMetrics) {
-        if let Some(key) = self.pending_hints.remove(&(node, number)) {
-            common.ledger.release_hint(node, number, &key, at);
+    fn untrack_hint(&mut self, node: NodeId, hint_id: u64, at: Time, common: &mut CommonMetrics) {
+        if let Some(key) = self.pending_hints.remove(&(node, hint_id)) {
+            common.ledger.release_hint(node, hint_id, &key, at);
         }
     }
 }
@@ -64,10 +64,10 @@ impl MetricsCollector for QuorumMetrics {
         event: &QuorumEvent,
         common: &mut CommonMetrics,
     ) {
-        for (exited, times) in
+        for (exited, exit_count) in
             common.process_exits.iter().filter(|_| self.seen_exits != common.process_exits)
         {
-            if self.seen_exits.get(exited) != Some(times) {
+            if self.seen_exits.get(exited) != Some(exit_count) {
                 self.checker.on_process_exit(*exited);
             }
         }
@@ -80,8 +80,8 @@ impl MetricsCollector for QuorumMetrics {
                 }
                 self.repaired_records += u64::from(*reason == ReplicationReason::Repair);
             }
-            QuorumEvent::Booted(it) => {
-                let BootState { records, hints, .. } = &**it;
+            QuorumEvent::Booted(disk) => {
+                let BootState { records, hints, .. } = &**disk;
                 let items: Vec<Item> = records.iter().filter_map(Record::newest_item).collect();
                 common.ledger.resync(node, items.iter(), at);
                 let hint_ids: Vec<u64> = self
@@ -90,11 +90,11 @@ impl MetricsCollector for QuorumMetrics {
                     .filter(|(holder, _)| *holder == node)
                     .map(|(_, hint_id)| *hint_id)
                     .collect();
-                for number in hint_ids {
-                    self.pending_hints.remove(&(node, number));
+                for hint_id in hint_ids {
+                    self.pending_hints.remove(&(node, hint_id));
                 }
-                for (number, record) in hints.iter() {
-                    self.track_hint(node, *number, record, at, common);
+                for (hint_id, record) in hints.iter() {
+                    self.track_hint(node, *hint_id, record, at, common);
                 }
             }
             QuorumEvent::TombstonePurged(record) => {
@@ -106,20 +106,20 @@ impl MetricsCollector for QuorumMetrics {
                 self.max_siblings = self.max_siblings.max(u64::from(*count));
             }
             QuorumEvent::ReadRepair { .. } => self.read_repairs += 1,
-            QuorumEvent::HintStored { number, record, .. } => {
+            QuorumEvent::HintStored { hint_id, record, .. } => {
                 // Replacing a hint with a tombstone reuses its ID and is not a new hint.
-                self.hints_stored += u64::from(!self.pending_hints.contains_key(&(node, *number)));
-                self.untrack_hint(node, *number, at, common);
-                self.track_hint(node, *number, record, at, common);
+                self.hints_stored += u64::from(!self.pending_hints.contains_key(&(node, *hint_id)));
+                self.untrack_hint(node, *hint_id, at, common);
+                self.track_hint(node, *hint_id, record, at, common);
             }
-            QuorumEvent::HintDelivered { number, .. } => {
+            QuorumEvent::HintDelivered { hint_id, .. } => {
                 self.hints_delivered += 1;
-                self.untrack_hint(node, *number, at, common);
+                self.untrack_hint(node, *hint_id, at, common);
             }
-            QuorumEvent::HintsExpired { numbers } => {
-                self.hints_expired += numbers.len() as u64;
-                for number in numbers.iter() {
-                    self.untrack_hint(node, *number, at, common);
+            QuorumEvent::HintsExpired { hint_ids } => {
+                self.hints_expired += hint_ids.len() as u64;
+                for hint_id in hint_ids.iter() {
+                    self.untrack_hint(node, *hint_id, at, common);
                 }
             }
             QuorumEvent::TreesCompared { .. } => self.tree_comparisons += 1,
@@ -156,20 +156,20 @@ impl MetricsCollector for QuorumMetrics {
         clusters: &(impl Iterator<Item = &'m Self> + Clone),
         _: Time,
     ) -> Option<Number> {
-        let sum = |f: fn(&Self) -> u64| -> u64 { clusters.clone().map(f).sum() };
+        let sum = |metric: fn(&Self) -> u64| -> u64 { clusters.clone().map(metric).sum() };
         Some(Number::count(match name {
-            "siblings" => clusters.clone().map(|m| m.max_siblings).max().unwrap_or(0),
-            "read-repairs" => sum(|m| m.read_repairs),
-            "hints" => sum(|m| m.hints_stored),
-            "hints-delivered" => sum(|m| m.hints_delivered),
-            "expired-hints" => sum(|m| m.hints_expired),
-            "merkle-comparisons" => sum(|m| m.tree_comparisons),
-            "repaired-records" => sum(|m| m.repaired_records),
-            "tombstones-purged" => sum(|m| m.tombstones_purged),
-            "quorum-failures" => sum(|m| m.quorum_failures),
-            "divergent-keys" => sum(|m| m.checker.divergent_count()),
-            "checked-reads" => sum(|m| m.checker.coverage().reads),
-            "missed-reads" => sum(|m| m.checker.coverage().stale_reads),
+            "siblings" => clusters.clone().map(|metrics| metrics.max_siblings).max().unwrap_or(0),
+            "read-repairs" => sum(|metrics| metrics.read_repairs),
+            "hints" => sum(|metrics| metrics.hints_stored),
+            "hints-delivered" => sum(|metrics| metrics.hints_delivered),
+            "expired-hints" => sum(|metrics| metrics.hints_expired),
+            "merkle-comparisons" => sum(|metrics| metrics.tree_comparisons),
+            "repaired-records" => sum(|metrics| metrics.repaired_records),
+            "tombstones-purged" => sum(|metrics| metrics.tombstones_purged),
+            "quorum-failures" => sum(|metrics| metrics.quorum_failures),
+            "divergent-keys" => sum(|metrics| metrics.checker.divergent_count()),
+            "checked-reads" => sum(|metrics| metrics.checker.coverage().checked_reads),
+            "missed-reads" => sum(|metrics| metrics.checker.coverage().stale_reads),
             _ => return None,
         }))
     }

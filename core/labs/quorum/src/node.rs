@@ -56,7 +56,7 @@ pub struct Node {
     /// Sequence number of the latest write to each ring position.
     unsynced: BTreeMap<u64, u32>,
     /// The last token issued. Tokens match replies to the pending requests in the maps below.
-    token: u32,
+    last_token: u32,
     gets: BTreeMap<u32, PendingGet>,
     puts: BTreeMap<u32, PendingPut>,
     scans: BTreeMap<u32, PendingScan>,
@@ -98,7 +98,7 @@ impl Node {
             writes_issued: 0,
             unsynced: BTreeMap::new(),
             // Random, so that replies to an earlier incarnation do not match.
-            token: ctx.rng.next_u64() as u32,
+            last_token: ctx.rng.next_u64() as u32,
             gets: BTreeMap::new(),
             puts: BTreeMap::new(),
             scans: BTreeMap::new(),
@@ -169,14 +169,14 @@ impl Node {
                 self.on_message(from, message, ctx);
             }
             Input::Timer(timer) => match timer {
-                Timer::QuorumTimeout(token) => self.on_quorum_timeout(token, ctx),
-                Timer::LocalWriteDurable(token) => self.on_local_write_durable(token, ctx),
-                Timer::LocalHintDurable(token) => self.on_local_hint_durable(token, ctx),
+                Timer::QuorumTimeout { token } => self.on_quorum_timeout(token, ctx),
+                Timer::LocalWriteDurable { token } => self.on_local_write_durable(token, ctx),
+                Timer::LocalHintDurable { token } => self.on_local_hint_durable(token, ctx),
                 Timer::Handoff => self.deliver_hints(ctx),
                 Timer::AntiEntropy => self.sync_with_next_peer(ctx),
                 Timer::TombstoneGc => self.collect_tombstones(ctx),
                 Timer::Rebuild => self.request_rebuild_pages(ctx),
-                Timer::NextOp | Timer::Timeout(_) => {}
+                Timer::NextOp | Timer::Timeout { .. } => {}
             },
             Input::Request { id, request } => {
                 if request == Request::Repair {
@@ -191,12 +191,12 @@ impl Node {
     fn on_message(&mut self, from: NodeId, message: Message, ctx: &mut ProcessContext<'_>) {
         match message {
             Message::Get { op, key, level } => self.coordinate_get(from, op, key, level, ctx),
-            Message::Put(put) => self.put(from, *put, ctx),
-            Message::Scan { op, from: first, count } => {
-                self.coordinate_scan(from, op, (first, count), ctx);
+            Message::Put(put) => self.coordinate_put(from, *put, ctx),
+            Message::Scan { op, from: start_key, count } => {
+                self.coordinate_scan(from, op, (start_key, count), ctx);
             }
-            Message::ReadRange { token, from: first, count } => {
-                if let Some(records) = self.read_range(&first, count) {
+            Message::ReadRange { token, from: start_key, count } => {
+                if let Some(records) = self.read_range(&start_key, count) {
                     ctx.fence();
                     ctx.send(from, Message::ReadRangeReply { token, records });
                 }
@@ -209,8 +209,8 @@ impl Node {
             }
             Message::Rebuilding { token } => self.on_read_refused(from, token, ctx),
             Message::Rebuild { token, after } => self.on_rebuild_request(from, token, after, ctx),
-            Message::RebuildReply(it) if it.token == self.rebuild_token => {
-                self.on_rebuild_page(from, (it.after, it.until), &it.records, ctx);
+            Message::RebuildReply(page) if page.token == self.rebuild_token => {
+                self.on_rebuild_page(from, (page.after, page.until), &page.records, ctx);
             }
             // Addressed to an earlier incarnation; the disk may have been wiped again since.
             Message::RebuildReply(_) => {}
@@ -246,8 +246,8 @@ impl Node {
                 self.on_tombstone_confirmed(from, token, ctx);
             }
             Message::CompareTree { tree } => self.on_compare_tree(from, &tree, ctx),
-            Message::TreeDiff(it) => {
-                self.on_tree_diff(from, &it.leaves, (it.after, it.until), &it.records, ctx);
+            Message::TreeDiff(diff) => {
+                self.on_tree_diff(from, &diff.leaves, (diff.after, diff.until), &diff.records, ctx);
             }
             Message::MissingRecords { records } => {
                 self.merge_from_peer(from, &records, ReplicationReason::Repair, ctx);
@@ -270,7 +270,11 @@ impl Node {
 
     /// Delays subsequent effects until the last write to `key` is durable.
     fn fence(&self, key: &Key, ctx: &mut ProcessContext<'_>) {
-        if self.unsynced.get(&key.position()).is_some_and(|number| *number > ctx.completed_writes) {
+        if self
+            .unsynced
+            .get(&key.position())
+            .is_some_and(|write_seq| *write_seq > ctx.completed_writes)
+        {
             ctx.fence();
         }
     }
@@ -283,7 +287,7 @@ impl Node {
                 records.iter().for_each(|record| self.mark_unsynced(record.key.position()));
             }
             Write::RemoveKey(key) => self.mark_unsynced(key.position()),
-            Write::Hint(_) | Write::RemoveHint(_) | Write::RebuildComplete => {}
+            Write::Hint(_) | Write::RemoveHint { .. } | Write::RebuildComplete => {}
         }
         ctx.persist(write);
     }
@@ -293,8 +297,8 @@ impl Node {
     }
 
     fn next_token(&mut self) -> u32 {
-        self.token = self.token.wrapping_add(1);
-        self.token
+        self.last_token = self.last_token.wrapping_add(1);
+        self.last_token
     }
 
     /// The result of merging `record` with the local one; `None` if nothing changes.
@@ -391,23 +395,23 @@ impl Node {
         reason: ReplicationReason,
         ctx: &mut ProcessContext<'_>,
     ) {
-        let new: Vec<Record> =
+        let changed: Vec<Record> =
             records.iter().filter_map(|record| self.merged(record, reason, ctx)).collect();
         if self.has_bug(Bug::NoTombstones) {
-            for record in new {
+            for record in changed {
                 self.store_record(record, reason, ctx);
             }
             return;
         }
-        if new.is_empty() {
+        if changed.is_empty() {
             return;
         }
-        let new = Rc::new(new);
-        for record in new.iter() {
+        let changed = Rc::new(changed);
+        for record in changed.iter() {
             self.records.put(record.clone());
         }
-        self.persist(Write::Records(new.clone()), ctx);
-        for record in new.iter() {
+        self.persist(Write::Records(changed.clone()), ctx);
+        for record in changed.iter() {
             ctx.trace(QuorumEvent::Stored(record.clone(), reason));
         }
     }

@@ -95,8 +95,9 @@ impl Record {
 
     /// Whether every sibling is a tombstone older than `grace`.
     #[must_use]
-    pub fn is_expired_tombstone(&self, grace: Duration, wall: Time) -> bool {
-        let is_expired = |version: Version| wall.since(Time(version.0 >> VERSION_NODE_BITS)) > grace;
+    pub fn is_expired_tombstone(&self, grace: Duration, wall_time: Time) -> bool {
+        let is_expired =
+            |version: Version| wall_time.since(Time(version.0 >> VERSION_NODE_BITS)) > grace;
         is_tombstone(&self.cells)
             && self.cells.values().iter().all(|(_, cell)| is_expired(cell.version))
     }

@@ -61,7 +61,7 @@ pub struct QuorumRouteState {
 struct ObservedKey {
     key: Key,
     context: VersionVector,
-    newest: Version,
+    newest_version: Version,
     read_since_write: bool,
 }
 
@@ -109,16 +109,16 @@ impl QuorumRouter {
         if self.config.router.lww {
             return;
         }
-        let make = || ObservedKey {
+        let new_entry = || ObservedKey {
             key: key.clone(),
             context: VersionVector::default(),
-            newest: Version(0),
+            newest_version: Version(0),
             read_since_write: false,
         };
-        let seen = self.observed.get_or_insert_with(key, make);
-        seen.context.join(context);
-        seen.read_since_write = read_since_write;
-        seen.newest = seen.newest.max(version);
+        let observed = self.observed.get_or_insert_with(key, new_entry);
+        observed.context.join(context);
+        observed.read_since_write = read_since_write;
+        observed.newest_version = observed.newest_version.max(version);
     }
 
     /// For a local consistency level, traces the replicas in the coordinator's region.
@@ -141,7 +141,7 @@ impl QuorumRouter {
     }
 
     fn was_read_since_write(&self, key: &Key) -> bool {
-        self.observed.get(key).is_some_and(|seen| seen.read_since_write)
+        self.observed.get(key).is_some_and(|observed| observed.read_since_write)
     }
 
     fn complete_read(
@@ -152,12 +152,12 @@ impl QuorumRouter {
         ctx: &mut ProcessContext<'_>,
     ) -> Outcome {
         let versions: Vec<Version> = cells.values().iter().map(|(_, cell)| cell.version).collect();
-        let alive =
+        let live_count =
             cells.values().iter().filter(|(_, cell)| cell.value != Value::Tombstone).count();
         ctx.trace(QuorumEvent::ReadCompleted {
             op,
             versions: versions.into(),
-            alive: alive as u32,
+            live_count: live_count as u32,
             copies,
         });
         self.observe(&key, cells.context(), newest_version(cells), true);
@@ -178,8 +178,8 @@ fn newest_version(cells: &Cells) -> Version {
 impl From<ClientTimer> for Timer {
     fn from(timer: ClientTimer) -> Self {
         match timer {
-            ClientTimer::Next => Self::NextOp,
-            ClientTimer::Timeout(op) => Self::Timeout(op),
+            ClientTimer::NextOp => Self::NextOp,
+            ClientTimer::Timeout(op) => Self::Timeout { op },
         }
     }
 }
@@ -200,17 +200,17 @@ impl Router for QuorumRouter {
     fn boot(config: &Rc<ClientConfig>, ctx: &mut ProcessContext<'_>) -> (Self, u32) {
         let nonce = ctx.rng.next_u64();
         let actor = Actor(StableHasher::of(&(ctx.id, nonce)));
-        let (config, seen, last_version) = (config.clone(), CowMap::default(), Version(0));
-        (Self { config, observed: seen, last_version, actor, write_count: 0 }, nonce as u32)
+        let (config, observed, last_version) = (config.clone(), CowMap::default(), Version(0));
+        (Self { config, observed: observed, last_version, actor, write_count: 0 }, nonce as u32)
     }
 
     fn client_timer(timer: Timer) -> Option<ClientTimer> {
         match timer {
-            Timer::NextOp => Some(ClientTimer::Next),
-            Timer::Timeout(op) => Some(ClientTimer::Timeout(op)),
-            Timer::QuorumTimeout(_)
-            | Timer::LocalWriteDurable(_)
-            | Timer::LocalHintDurable(_)
+            Timer::NextOp => Some(ClientTimer::NextOp),
+            Timer::Timeout { op } => Some(ClientTimer::Timeout(op)),
+            Timer::QuorumTimeout { .. }
+            | Timer::LocalWriteDurable { .. }
+            | Timer::LocalHintDurable { .. }
             | Timer::Handoff
             | Timer::AntiEntropy
             | Timer::TombstoneGc
@@ -221,17 +221,17 @@ impl Router for QuorumRouter {
     fn client_command(request: Request) -> ClientCommand<Self> {
         match request {
             Request::Get(key, level) => ClientCommand::Execute([Op::get(key)], level),
-            Request::Scan(from, count) => ClientCommand::Execute([Op::scan(from, count)], None),
+            Request::Scan { from, count } => ClientCommand::Execute([Op::scan(from, count)], None),
             Request::Put(key, value, level) => {
                 ClientCommand::Execute([Op::put(key, *value)], level)
             }
-            Request::SetWorkload(work) => ClientCommand::SetWorkload(work),
+            Request::SetWorkload(workload) => ClientCommand::SetWorkload(workload),
             Request::Repair => ClientCommand::Other,
         }
     }
 
     /// Compare-and-set and append are unsupported and become plain puts.
-    fn verb(verb: OpKind) -> OpKind {
+    fn supported_kind(verb: OpKind) -> OpKind {
         match verb {
             OpKind::Get | OpKind::Put | OpKind::Delete | OpKind::Scan(_) => verb,
             OpKind::Cas | OpKind::Append => OpKind::Put,
@@ -240,41 +240,43 @@ impl Router for QuorumRouter {
 
     fn begin(
         &mut self,
-        number: u32,
+        op_id: u32,
         [op]: &[Op; 1],
         level: Option<ConsistencyLevel>,
         ctx: &mut ProcessContext<'_>,
     ) -> QuorumRouteState {
         let key = op.key.clone();
-        let (seen, newest_seen) = match self.observed.get(&key) {
+        let (context, newest_seen) = match self.observed.get(&key) {
             // With siblings, a new version must exceed every observed one.
-            Some(seen) if !self.config.router.lww => (seen.context.clone(), seen.newest),
+            Some(observed) if !self.config.router.lww => {
+                (observed.context.clone(), observed.newest_version)
+            }
             _ => (VersionVector::default(), Version(0)),
         };
         // Keep versions increasing within one instant and across backward clock jumps.
-        let wall = ctx.wall.0.max((self.last_version.0 >> VERSION_NODE_BITS) + 1);
-        let version = Version::next(wall, ctx.id.0, newest_seen);
+        let timestamp = ctx.wall.0.max((self.last_version.0 >> VERSION_NODE_BITS) + 1);
+        let version = Version::next(timestamp, ctx.id.0, newest_seen);
         if op.value.is_some() {
             self.last_version = version;
             self.write_count += 1;
         }
-        let dot = Dot { actor: self.actor, count: self.write_count };
+        let dot = Dot { actor: self.actor, counter: self.write_count };
         let replicas = self.config.router.layout.preference_list(&key).replicas.len() as u64;
         let required = self.quorum_size(&key, level, op.value.is_some());
-        let hints_count =
+        let counts_hints =
             level == Some(ConsistencyLevel::Any) || level.is_none() && self.config.router.sloppy;
         let is_delete = op.value == Some(Value::Tombstone);
         let needs_read = is_delete && !self.config.router.lww && !self.was_read_since_write(&key);
         let scan = ScanCursor::for_op(op);
         if scan.is_none() {
             ctx.trace(match op.value {
-                None => QuorumEvent::ReadInvoked { op: number, key, required },
+                None => QuorumEvent::ReadInvoked { op: op_id, key, required },
                 Some(_) => QuorumEvent::WriteInvoked(Box::new(WriteInvocation {
-                    op: number,
+                    op: op_id,
                     key,
                     version,
                     required,
-                    hints_count,
+                    counts_hints,
                 })),
             });
         }
@@ -283,7 +285,7 @@ impl Router for QuorumRouter {
         QuorumRouteState {
             level,
             cell,
-            context: seen,
+            context: context,
             needs_read,
             attempts: 0,
             first_replica,
@@ -314,10 +316,12 @@ impl Router for QuorumRouter {
         if route.level == Some(ConsistencyLevel::Any) || *sloppy && !is_local {
             candidates.extend(preference.fallbacks);
         }
-        let to = candidates[route.attempts as usize % candidates.len()];
+        let coordinator = candidates[route.attempts as usize % candidates.len()];
         if let Some(scan) = &route.scan {
-            return ctx
-                .send(to, Message::Scan { op, from: scan.from.clone(), count: scan.remaining });
+            return ctx.send(
+                coordinator,
+                Message::Scan { op, from: scan.from.clone(), count: scan.remaining },
+            );
         }
         let (key, level) = (key.clone(), route.level);
         let message = match &route.cell {
@@ -330,11 +334,11 @@ impl Router for QuorumRouter {
                 Message::Get { op, key, level }
             }
             Some((cell, dot)) => {
-                let (cell, dot, seen) = (cell.clone(), *dot, route.context.clone());
-                Message::Put(Box::new(PutRequest { op, key, cell, dot, context: seen, level }))
+                let (cell, dot, context) = (cell.clone(), *dot, route.context.clone());
+                Message::Put(Box::new(PutRequest { op, key, cell, dot, context: context, level }))
             }
         };
-        ctx.send(to, message);
+        ctx.send(coordinator, message);
     }
 
     fn handle_message(
@@ -364,7 +368,7 @@ impl Router for QuorumRouter {
             }
             Message::GetReply { op, cells, copies } => {
                 let operation = in_flight.get(&op)?;
-                let request = operation.op().filter(|request| request.verb == OpKind::Get)?;
+                let request = operation.op().filter(|request| request.kind == OpKind::Get)?;
                 self.trace_local_quorum(op, &request.key, operation.route_state.level, from, ctx);
                 let outcome = self.complete_read(op, (request.key.clone(), &cells), copies, ctx);
                 Some((op, ResponseAction::Complete([outcome])))
@@ -375,10 +379,10 @@ impl Router for QuorumRouter {
                 let key = operation.op()?.key.clone();
                 self.trace_local_quorum(op, &key, operation.route_state.level, from, ctx);
                 ctx.trace(QuorumEvent::WriteAcked { op, dot: *dot, copies, hints });
-                let mut seen = operation.route_state.context.clone();
-                seen.observe(*dot);
+                let mut context = operation.route_state.context.clone();
+                context.observe(*dot);
                 let (version, value) = (cell.version, cell.value.clone());
-                self.observe(&key, &seen, version, false);
+                self.observe(&key, &context, version, false);
                 let written = Outcome::Written(Rc::new(Item { key, version, value }));
                 Some((op, ResponseAction::Complete([written])))
             }

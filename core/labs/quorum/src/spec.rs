@@ -130,8 +130,7 @@ impl Spec {
             }
             "wait" => {
                 reader.next_token();
-                self.quorum_timeout =
-                    parse_duration(reader, "a coordinator timeout")?;
+                self.quorum_timeout = parse_duration(reader, "a coordinator timeout")?;
             }
             "no" => {
                 reader.next_token();
@@ -180,7 +179,7 @@ impl Spec {
     /// Parses `N=3`, `R=2` or `W=2`.
     fn parse_nrw(&mut self, reader: &mut Reader<'_, '_>) -> ParseResult<()> {
         let letter = reader.word("`N`, `R` or `W`")?;
-        let target = match letter {
+        let quorum = match letter {
             "N" | "n" => None,
             "R" | "r" => Some(&mut self.read),
             "W" | "w" => Some(&mut self.write),
@@ -192,13 +191,13 @@ impl Spec {
             }
         };
         reader.next_token();
-        match target {
+        match quorum {
             None => {
                 let count = reader.count("a replication factor", 1, MAX_REPLICAS)?;
                 self.replicas = count as u32;
             }
-            Some(target) => {
-                *target = Some(parse_quorum_size(reader, "a quorum size")?);
+            Some(quorum) => {
+                *quorum = Some(parse_quorum_size(reader, "a quorum size")?);
             }
         }
         Ok(())
@@ -257,7 +256,7 @@ mod tests {
     use alloc::vec::Vec;
 
     fn parse(text: &str) -> Result<(Spec, u32), String> {
-        let lines = shardlab_base::text::token::lines(text);
+        let lines = shardlab_base::text::token::tokenize(text);
         let mut diagnostics = Vec::new();
         let mut reader = Reader::new(&lines[0], &mut diagnostics);
         let (mut spec, mut nodes) = (Spec::default(), 3);
@@ -287,13 +286,14 @@ mod tests {
         let config = spec.node_config(Rc::new(Layout::new(&[], 3)), &[Bug::DropHints]);
         assert_eq!((config.spec, &config.bugs[..]), (spec, &[Bug::DropHints][..]));
         assert_eq!(parse("5 nodes, no read-repair").map(|(spec, _)| spec.read_repair), Ok(false));
-        let (plain, _) = parse("4 copies, 5 nodes").expect("the options should parse");
-        assert_eq!((plain.read_quorum(), plain.write_quorum()), (3, 3));
+        let (defaults, _) = parse("4 copies, 5 nodes").expect("the options should parse");
+        assert_eq!((defaults.read_quorum(), defaults.write_quorum()), (3, 3));
     }
 
     #[test]
     fn parses_nrw_notation() {
-        let (spec, nodes) = parse("5 nodes, N=3, R=1, W = 3, sloppy").expect("the options should parse");
+        let (spec, nodes) =
+            parse("5 nodes, N=3, R=1, W = 3, sloppy").expect("the options should parse");
         assert_eq!((nodes, spec.replicas, spec.read_quorum(), spec.write_quorum()), (5, 3, 1, 3));
         let error = |text: &str| parse(text).map(|_| ()).unwrap_err();
         assert!(error("Q=3").contains("N=3, R=2, W=2"));

@@ -50,7 +50,7 @@ impl TestCluster {
             world.add(u64::from(node), config, DiskProfile::default());
         }
         for client in 0..2 {
-            let start = QuorumRouterConfig {
+            let router_config = QuorumRouterConfig {
                 layout: layout.clone(),
                 lww: spec.lww,
                 sloppy: spec.sloppy,
@@ -59,19 +59,19 @@ impl TestCluster {
                 write_quorum: spec.write_quorum(),
             };
             let (timeout, deadline) = (Duration::millis(150), Duration::seconds(1));
-            let config = ClientConfig::new((timeout, deadline), start);
+            let config = ClientConfig::new((timeout, deadline), router_config);
             let config = Config::Client(Rc::new(config));
             world.add(100 + client, config, DiskProfile::default());
         }
         let (checker, events, replies) = (QuorumChecker::default(), Vec::new(), Vec::new());
         let mut cluster = Self { world, layout, nodes, checker, events, replies };
         for node in 0..nodes + 2 {
-            cluster.apply(|world, out| world.start(NodeId(node), out));
+            cluster.with_world(|world, out| world.start(NodeId(node), out));
         }
         cluster
     }
 
-    fn apply(&mut self, action: impl FnOnce(&mut World<Process>, &mut Vec<Event<Process>>)) {
+    fn with_world(&mut self, action: impl FnOnce(&mut World<Process>, &mut Vec<Event<Process>>)) {
         let mut out = Vec::new();
         action(&mut self.world, &mut out);
         for event in out {
@@ -88,7 +88,7 @@ impl TestCluster {
 
     fn run(&mut self, duration: Duration) {
         let until: Time = self.world.now() + duration;
-        self.apply(|world, out| {
+        self.with_world(|world, out| {
             while world.next_due().is_some_and(|due| due <= until) {
                 world.step(out);
             }
@@ -98,13 +98,13 @@ impl TestCluster {
 
     fn execute(&mut self, client: u32, request: Request) -> Outcome {
         let node = NodeId(self.nodes + client);
-        let before = self.replies.len();
-        self.apply(|world, out| {
+        let reply_index = self.replies.len();
+        self.with_world(|world, out| {
             world.request(node, request, out);
         });
         // Run past the client's deadline, so that the operation completes or times out.
         self.run(Duration::millis(1_300));
-        match self.replies.get(before) {
+        match self.replies.get(reply_index) {
             Some(Reply::Completed(outcome)) => outcome.clone(),
             other => panic!("the operation did not complete: {other:?}"),
         }
@@ -154,11 +154,11 @@ impl TestCluster {
     }
 
     fn crash(&mut self, node: NodeId) {
-        self.apply(|world, out| world.crash(node, out));
+        self.with_world(|world, out| world.crash(node, out));
     }
 
     fn start(&mut self, node: NodeId) {
-        self.apply(|world, out| world.start(node, out));
+        self.with_world(|world, out| world.start(node, out));
     }
 
     fn isolate(&mut self, node: NodeId) {
@@ -167,11 +167,11 @@ impl TestCluster {
             right: NodeSelector::AllExcept(Vec::from([node])),
             one_way: false,
         };
-        self.apply(|world, out| world.partition(partition, out));
+        self.with_world(|world, out| world.partition(partition, out));
     }
 
     fn heal(&mut self) {
-        self.apply(World::heal);
+        self.with_world(World::heal);
     }
 
     fn count_events(&self, predicate: impl Fn(&QuorumEvent) -> bool) -> usize {
@@ -198,13 +198,13 @@ impl TestCluster {
     }
 }
 
-fn spec() -> Spec {
+fn default_spec() -> Spec {
     Spec::default()
 }
 
 #[test]
 fn reads_see_writes_across_replica_outages() {
-    let mut cluster = TestCluster::new(1, 5, spec(), &[]);
+    let mut cluster = TestCluster::new(1, 5, default_spec(), &[]);
     assert_eq!(cluster.get(0, "x"), None);
     cluster.put(0, "x", "one");
     assert_eq!(cluster.get(1, "x").as_deref(), Some("one"));
@@ -230,11 +230,11 @@ fn reads_see_writes_across_replica_outages() {
 
 #[test]
 fn consistency_level_applies_per_operation() {
-    let mut cluster = TestCluster::new(3, 5, Spec { hints: false, ..spec() }, &[]);
+    let mut cluster = TestCluster::new(3, 5, Spec { hints: false, ..default_spec() }, &[]);
     let replicas = cluster.replicas("x");
     cluster.crash(replicas[0]);
-    let one = cluster.put_with_level(0, "x", "one", Some(ConsistencyLevel::One));
-    assert!(matches!(one, Outcome::Written(_)));
+    let outcome = cluster.put_with_level(0, "x", "one", Some(ConsistencyLevel::One));
+    assert!(matches!(outcome, Outcome::Written(_)));
     assert_eq!(
         cluster.put_with_level(0, "x", "all", Some(ConsistencyLevel::All)),
         Outcome::Unknown
@@ -255,17 +255,18 @@ fn consistency_level_applies_per_operation() {
 
 #[test]
 fn read_then_write_resolves_siblings_after_partition() {
-    let spec = Spec { read: Some(1), write: Some(1), ..spec() };
+    let spec = Spec { read: Some(1), write: Some(1), ..default_spec() };
     let mut cluster = TestCluster::new(4, 3, spec, &[]);
     cluster.put(0, "x", "base");
     assert_eq!(cluster.get(1, "x").as_deref(), Some("base"));
     // Each client has a replica on its side of the partition.
     let isolated = cluster.replicas("x")[0];
-    let second = NodeId(cluster.nodes + 1);
-    let left = NodeSelector::Only(Vec::from([isolated, second]));
-    let right = NodeSelector::AllExcept(Vec::from([isolated, second]));
-    cluster
-        .apply(|world, out| world.partition(NetworkPartition { left, right, one_way: false }, out));
+    let second_client = NodeId(cluster.nodes + 1);
+    let left = NodeSelector::Only(Vec::from([isolated, second_client]));
+    let right = NodeSelector::AllExcept(Vec::from([isolated, second_client]));
+    cluster.with_world(|world, out| {
+        world.partition(NetworkPartition { left, right, one_way: false }, out)
+    });
     cluster.put(0, "x", "left");
     cluster.put(1, "x", "right");
     cluster.heal();
@@ -284,60 +285,65 @@ fn read_then_write_resolves_siblings_after_partition() {
 
 #[test]
 fn lww_loses_later_write_under_clock_skew() {
-    for skew in [0, 5_000_000] {
-        let mut cluster = TestCluster::new(12, 3, Spec { lww: true, ..spec() }, &[]);
-        let ahead = NodeId(cluster.nodes);
-        cluster.apply(|world, out| world.skew(ahead, skew, out));
+    for skew_micros in [0, 5_000_000] {
+        let mut cluster = TestCluster::new(12, 3, Spec { lww: true, ..default_spec() }, &[]);
+        let skewed_client = NodeId(cluster.nodes);
+        cluster.with_world(|world, out| world.skew(skewed_client, skew_micros, out));
         cluster.put(0, "x", "first");
         cluster.put(1, "x", "second");
         let found = cluster.get(1, "x");
-        let expected = if skew == 0 { "second" } else { "first" };
+        let expected = if skew_micros == 0 { "second" } else { "first" };
         assert_eq!(found.as_deref(), Some(expected));
-        assert_eq!(cluster.checker.holds(QuorumInvariant::ReadsLatestWrite), skew == 0);
+        assert_eq!(cluster.checker.holds(QuorumInvariant::ReadsLatestWrite), skew_micros == 0);
         assert_eq!(cluster.checker.untested_reason(QuorumInvariant::ReadsLatestWrite), None);
     }
 }
 
 #[test]
-fn client_versions_increase_despite_clock() {
-    for (lww, skew) in [(true, 0), (false, 0), (true, -60_000_000)] {
-        let mut cluster = TestCluster::new(14, 3, Spec { lww, read_repair: false, ..spec() }, &[]);
+fn client_versions_increase_when_clock_stalls_or_jumps_back() {
+    for (lww, skew_micros) in [(true, 0), (false, 0), (true, -60_000_000)] {
+        let mut cluster =
+            TestCluster::new(14, 3, Spec { lww, read_repair: false, ..default_spec() }, &[]);
         cluster.put(0, "x", "warm");
         let client = NodeId(cluster.nodes);
-        cluster.apply(|world, out| world.skew(client, skew, out));
+        cluster.with_world(|world, out| world.skew(client, skew_micros, out));
         for value in ["first", "second"] {
             let value = Box::new(Value::Text(value.into()));
-            cluster.apply(|world, out| {
+            cluster.with_world(|world, out| {
                 world.request(client, Request::Put(Key::new("x"), value, None), out);
             });
         }
         cluster.run(Duration::seconds(1));
         let found = cluster.get_with_level(1, "x", Some(ConsistencyLevel::All));
-        assert_eq!(found.as_deref(), Some("second"), "lww {lww}, skew {skew}");
+        assert_eq!(found.as_deref(), Some("second"), "lww {lww}, skew {skew_micros}");
         assert_eq!(cluster.count_events(|event| matches!(event, QuorumEvent::Coordinated(_))), 3);
     }
 }
 
 #[test]
 fn restarted_client_uses_fresh_operation_ids() {
-    let mut cluster = TestCluster::new(15, 3, spec(), &[]);
+    let mut cluster = TestCluster::new(15, 3, default_spec(), &[]);
     cluster.put(0, "x", "one");
     let client = NodeId(cluster.nodes);
     cluster.crash(client);
     cluster.start(client);
     cluster.put(0, "x", "two");
-    let numbers = cluster.events.iter().filter_map(|event| match event {
-        QuorumEvent::WriteInvoked(it) => Some(it.op),
+    let op_ids = cluster.events.iter().filter_map(|event| match event {
+        QuorumEvent::WriteInvoked(write) => Some(write.op),
         _ => None,
     });
-    let numbers: Vec<u32> = numbers.collect();
-    assert!(numbers.len() == 2 && numbers[0].abs_diff(numbers[1]) > 1_000, "{numbers:?}");
+    let op_ids: Vec<u32> = op_ids.collect();
+    assert!(op_ids.len() == 2 && op_ids[0].abs_diff(op_ids[1]) > 1_000, "{op_ids:?}");
 }
 
 #[test]
 fn hints_satisfy_only_any_and_default_levels() {
-    let mut cluster =
-        TestCluster::new(17, 6, Spec { sloppy: true, anti_entropy_interval: None, ..spec() }, &[]);
+    let mut cluster = TestCluster::new(
+        17,
+        6,
+        Spec { sloppy: true, anti_entropy_interval: None, ..default_spec() },
+        &[],
+    );
     for replica in cluster.replicas("x") {
         cluster.crash(replica);
     }
@@ -356,7 +362,8 @@ fn hints_satisfy_only_any_and_default_levels() {
 
 #[test]
 fn retried_write_keeps_its_dot() {
-    let mut cluster = TestCluster::new(21, 5, Spec { replicas: 5, hints: false, ..spec() }, &[]);
+    let mut cluster =
+        TestCluster::new(21, 5, Spec { replicas: 5, hints: false, ..default_spec() }, &[]);
     let replicas = cluster.replicas("x");
     cluster.crash(replicas[4]);
     assert_eq!(

@@ -1,24 +1,29 @@
 //! Owned, serializable data for this lab's UI.
 
-use crate::fact;
+use crate::inspect;
 use alloc::vec::Vec;
 use shardlab_runtime::session::Session;
 
-pub use crate::fact::{HintView, KeyReplicaView, KeyReplicasView, MERKLE_LEAVES, MerkleDiffView};
+pub use crate::inspect::{
+    HintView, KeyReplicaView, KeyReplicasView, MERKLE_LEAVES, MerkleDiffView,
+};
 
 /// The replicas of `key` in one cluster.
 #[must_use]
-pub fn copies(session: &Session, cluster: usize, key: &str) -> Option<KeyReplicasView> {
-    fact::key_replicas(session.sites().find(|view| view.cluster_index() == cluster)?, key)
+pub fn key_replicas(session: &Session, cluster: usize, key: &str) -> Option<KeyReplicasView> {
+    inspect::key_replicas(
+        session.all_cluster_nodes().find(|view| view.cluster_index() == cluster)?,
+        key,
+    )
 }
 
 /// The replicas of `key` in the first quorum cluster. An empty `key` selects the most divergent one.
 #[must_use]
-pub fn inspected_copies(session: &Session, key: &str) -> Option<KeyReplicasView> {
-    let view = session.sites().next()?;
+pub fn inspected_key_replicas(session: &Session, key: &str) -> Option<KeyReplicasView> {
+    let view = session.all_cluster_nodes().next()?;
     match key {
-        "" => fact::key_replicas(view, &fact::most_divergent_key(view)?),
-        key => fact::key_replicas(view, key),
+        "" => inspect::key_replicas(view, &inspect::most_divergent_key(view)?),
+        key => inspect::key_replicas(view, key),
     }
 }
 
@@ -26,9 +31,9 @@ pub fn inspected_copies(session: &Session, key: &str) -> Option<KeyReplicasView>
 #[must_use]
 pub fn hints(session: &Session, cluster: usize) -> Vec<HintView> {
     session
-        .sites()
+        .all_cluster_nodes()
         .find(|view| view.cluster_index() == cluster)
-        .map(fact::hints)
+        .map(inspect::hints)
         .unwrap_or_default()
 }
 
@@ -36,5 +41,5 @@ pub fn hints(session: &Session, cluster: usize) -> Vec<HintView> {
 /// too many records to compare.
 #[must_use]
 pub fn tree_differences(session: &Session) -> Option<Vec<MerkleDiffView>> {
-    fact::merkle_diffs(session.sites().next()?)
+    inspect::merkle_diffs(session.all_cluster_nodes().next()?)
 }

@@ -16,7 +16,7 @@ use shardlab_runtime::lab::setup::CommonConfig;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum RaftCommand {
     /// The new voters and learners.
-    Members(Vec<String>, Vec<String>),
+    Members { voters: Vec<String>, learners: Vec<String> },
     /// Transfers leadership to the named node.
     Transfer(String),
     /// Starts an election even if there is a leader.
@@ -39,7 +39,7 @@ pub(super) fn parse(
                 true => reader.names("learner names")?,
                 false => Vec::new(),
             };
-            (Vec::new(), RaftCommand::Members(voters, learners))
+            (Vec::new(), RaftCommand::Members { voters, learners })
         }
         "transfer" => {
             reader.accept("leader");
@@ -66,7 +66,7 @@ pub(super) fn command_request(
 ) -> Option<Request> {
     let Config::Replica(_) = cluster.config(node)? else { return None };
     Some(match command {
-        RaftCommand::Members(..) | RaftCommand::Transfer(_) => {
+        RaftCommand::Members { .. } | RaftCommand::Transfer(_) => {
             Request::Admin(resolve(command, cluster)?)
         }
         RaftCommand::Campaign => Request::Campaign,
@@ -82,31 +82,32 @@ pub(super) fn resolve(
     command: &RaftCommand,
     cluster: ClusterView<'_, Process>,
 ) -> Option<LeaderCommand> {
-    let replicas = |names: &[String]| -> Option<Rc<[NodeId]>> {
+    let resolve_replicas = |names: &[String]| -> Option<Rc<[NodeId]>> {
         let is_replica = |node: &NodeId| {
             cluster.node_table().get(*node).is_some_and(|it| it.role == Role::Replica)
         };
-        let mut found = Vec::new();
+        let mut resolved = Vec::new();
         for name in names {
             let mut matches = cluster.node_table().resolve(name);
             matches.retain(is_replica);
             if matches.is_empty() {
                 return None;
             }
-            found.extend(matches.into_iter().filter(|node| cluster.contains(*node)));
+            resolved.extend(matches.into_iter().filter(|node| cluster.contains(*node)));
         }
-        found.sort();
-        found.dedup();
-        Some(found.into())
+        resolved.sort();
+        resolved.dedup();
+        Some(resolved.into())
     };
     match command {
-        RaftCommand::Members(voters, learners) => {
-            let (voters, learners) = (replicas(voters)?, replicas(learners)?);
-            (!voters.is_empty()).then_some(LeaderCommand::Members(voters, learners))
+        RaftCommand::Members { voters, learners } => {
+            let (voters, learners) = (resolve_replicas(voters)?, resolve_replicas(learners)?);
+            (!voters.is_empty()).then_some(LeaderCommand::Members { voters, learners })
         }
-        RaftCommand::Transfer(name) => {
-            replicas(core::slice::from_ref(name))?.first().copied().map(LeaderCommand::Transfer)
-        }
+        RaftCommand::Transfer(name) => resolve_replicas(core::slice::from_ref(name))?
+            .first()
+            .copied()
+            .map(LeaderCommand::Transfer),
         RaftCommand::Campaign | RaftCommand::Compact => None,
     }
 }
@@ -114,7 +115,7 @@ pub(super) fn resolve(
 /// Node names in the command's arguments, and whether each must denote a single node.
 pub(super) fn referenced_nodes(command: &RaftCommand) -> (Vec<&str>, bool) {
     match command {
-        RaftCommand::Members(voters, learners) => {
+        RaftCommand::Members { voters, learners } => {
             (voters.iter().chain(learners).map(String::as_str).collect(), false)
         }
         RaftCommand::Transfer(name) => (Vec::from([name.as_str()]), true),
@@ -128,7 +129,7 @@ pub(super) fn restores_initial_members(
     common: &CommonConfig,
     expand_name: &dyn Fn(&str) -> Vec<String>,
 ) -> Option<bool> {
-    let RaftCommand::Members(voters, learners) = command else { return None };
+    let RaftCommand::Members { voters, learners } = command else { return None };
     let mut expanded: Vec<String> = voters.iter().flat_map(|name| expand_name(name)).collect();
     expanded.sort();
     expanded.dedup();

@@ -9,7 +9,7 @@ pub enum Bug {
     /// Duplicate commands in the log are applied again.
     NoDedup,
     /// Snapshots omit the client session table.
-    ForgetClients,
+    SnapshotOmitsSessions,
     /// Reads are served from local state without confirming leadership.
     LocalRead,
     /// The lease may outlast the minimum election timeout.
@@ -49,21 +49,29 @@ pub const BUGS: &[(Bug, &str, &str)] = &[
         "truncate-matching",
         "a delayed append truncates later entries that do not conflict with it",
     ),
-    (Bug::Raft(raft::Bug::ForgetMembers), "forget-members", "snapshots record the initial membership instead of the current one"),
-    (Bug::Raft(raft::Bug::OneStep), "no-joint-consensus", "membership changes skip joint consensus"),
-    (Bug::Raft(raft::Bug::StaleAppend), "stale-append", "a follower accepts an append from an earlier term"),
     (
-        Bug::Raft(raft::Bug::LearnerCounts),
-        "learner-counts",
-        "learners count toward the quorum",
+        Bug::Raft(raft::Bug::ForgetMembers),
+        "forget-members",
+        "snapshots record the initial membership instead of the current one",
     ),
+    (
+        Bug::Raft(raft::Bug::OneStep),
+        "no-joint-consensus",
+        "membership changes skip joint consensus",
+    ),
+    (
+        Bug::Raft(raft::Bug::StaleAppend),
+        "stale-append",
+        "a follower accepts an append from an earlier term",
+    ),
+    (Bug::Raft(raft::Bug::LearnerCounts), "learner-counts", "learners count toward the quorum"),
     (
         Bug::Raft(raft::Bug::Amnesia),
         "amnesia",
         "a node that lost its disk still votes and counts toward the quorum",
     ),
     (Bug::NoDedup, "no-dedup", "a retried command that appears twice in the log is applied twice"),
-    (Bug::ForgetClients, "snapshot-loses-dedup", "snapshots omit the client session table"),
+    (Bug::SnapshotOmitsSessions, "snapshot-loses-dedup", "snapshots omit the client session table"),
     (Bug::LocalRead, "local-read", "reads are served without confirming leadership"),
     (Bug::LongLease, "long-lease", "the leader lease may outlast the minimum election timeout"),
 ];

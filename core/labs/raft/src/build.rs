@@ -6,7 +6,9 @@ use super::read_mode::ReadMode;
 use super::replica::ReplicaConfig;
 use super::router::{ClientConfig, RouterConfig};
 use super::spec::{ReplicaBootstrap, parse_read_mode};
-use super::{Config, Message, Process, Request, Spec, admin, fact, keywords, mutation, stale_read};
+use super::{
+    Config, Message, Process, Request, Spec, admin, inspect, keywords, mutation, stale_read,
+};
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -152,11 +154,11 @@ impl Setup for Spec {
     }
 
     fn chapters() -> Vec<ReferenceSection> {
-        let read = |(keyword, _)| {
+        let read_example = |(keyword, _)| {
             let bound = if keyword == "within" { " 500ms" } else { "" };
             format!("at 1s    c1: get x by {keyword}{bound}")
         };
-        let option = |(keyword, description): KeywordDoc| {
+        let option_example = |(keyword, description): KeywordDoc| {
             let example = description.rsplit(": ").next().unwrap_or_default();
             let example = example.split(',').next().unwrap_or_default();
             match keyword {
@@ -165,8 +167,8 @@ impl Setup for Spec {
             }
         };
         Vec::from([
-            ReferenceSection::new("Read modes", READ_MODES, read),
-            ReferenceSection::new("Raft cluster options", keywords::OPTIONS, option),
+            ReferenceSection::new("Read modes", READ_MODES, read_example),
+            ReferenceSection::new("Raft cluster options", keywords::OPTIONS, option_example),
         ])
     }
 
@@ -212,10 +214,10 @@ impl Setup for Spec {
             TopologyChange::Join(joining) => join(self, state, joining, builder),
             // There is no placement map to change. Leave requests go to the replica itself.
             TopologyChange::Leave(_)
-            | TopologyChange::Weight(..)
+            | TopologyChange::Weight { .. }
             | TopologyChange::Split(_)
             | TopologyChange::Merge(_)
-            | TopologyChange::Move(..) => {}
+            | TopologyChange::Move { .. } => {}
         }
     }
 
@@ -226,8 +228,8 @@ impl Setup for Spec {
         builder: &Builder<'_, Process>,
     ) -> Option<Config> {
         let replicas = builder.nodes_with_role(Role::Replica).into();
-        let start = RouterConfig { replicas, read_mode: self.read_mode };
-        let config = ClientConfig::new(builder.cluster().common.timeout, start);
+        let router_config = RouterConfig { replicas, read_mode: self.read_mode };
+        let config = ClientConfig::new(builder.cluster().common.timeout, router_config);
         Some(Config::Client(Rc::new(config)))
     }
 
@@ -263,7 +265,7 @@ impl Setup for Spec {
         _: &RaftCluster,
         goal: &CommandGoal,
     ) -> Option<String> {
-        fact::pending_reason(cluster, goal)
+        inspect::pending_reason(cluster, goal)
     }
 
     fn explain_event(history: TraceView<'_>, seq: u32) -> Vec<ExplanationStep> {

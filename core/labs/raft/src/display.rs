@@ -16,9 +16,9 @@ use shardlab_storage::Value;
 /// Formats an operation in scenario syntax.
 #[must_use]
 pub fn format_op(op: &Op) -> String {
-    let mut text = format!("{} {}", op.verb.keyword(), op.key.text());
+    let mut text = format!("{} {}", op.kind.keyword(), op.key.text());
     let values = op.expected.iter().chain(&op.value);
-    for value in values.filter(|_| op.verb != OpKind::Delete) {
+    for value in values.filter(|_| op.kind != OpKind::Delete) {
         text.push(' ');
         text.push_str(match value {
             Value::Tombstone => "null",
@@ -43,13 +43,15 @@ pub fn format_client_request(request: &ClientRequest) -> String {
 #[must_use]
 pub fn message(message: &Message, nodes: &NodeTable) -> String {
     match message {
-        Message::Raft(message) => raft::display::message(message),
+        Message::Raft(message) => raft::display::describe_message(message),
         Message::ClientRequest(request) => format_client_request(request),
         Message::ClientReply { outcomes, .. } => {
             let texts: Vec<String> = outcomes.iter().map(format_outcome).collect();
             texts.join(", ")
         }
-        Message::NotLeader { leader: Some(leader), .. } => format!("redirect to {}", nodes.name(*leader)),
+        Message::NotLeader { leader: Some(leader), .. } => {
+            format!("redirect to {}", nodes.name(*leader))
+        }
         Message::NotLeader { leader: None, .. } => String::from("redirect, leader unknown"),
         Message::JoinRequest { .. } => String::from("request to join the group"),
         Message::LeaveRequest => String::from("request to leave the group"),
@@ -62,8 +64,8 @@ pub fn timer(timer: Timer) -> &'static str {
         Timer::MembershipRetry => "join or leave request due",
         Timer::Resend => "retransmission timeout",
         Timer::NextOperation => "next operation due",
-        Timer::Timeout(_) => "request timeout",
-        Timer::Raft(timer) => raft::display::timer(timer),
+        Timer::Timeout { .. } => "request timeout",
+        Timer::Raft(timer) => raft::display::describe_timer(timer),
     }
 }
 
@@ -79,7 +81,7 @@ pub fn request(request: &Request) -> String {
             let ops: Vec<String> = ops.iter().map(format_op).collect();
             ops.join(" and ")
         }
-        Request::Admin(LeaderCommand::Members(..)) => String::from("change membership"),
+        Request::Admin(LeaderCommand::Members { .. }) => String::from("change membership"),
         Request::Admin(LeaderCommand::Transfer(_)) => String::from("transfer leadership"),
         Request::Campaign => String::from("start an election"),
         Request::Compact => String::from("take a snapshot"),
@@ -89,7 +91,7 @@ pub fn request(request: &Request) -> String {
 #[must_use]
 pub fn event(event: &ReplicaEvent, nodes: &NodeTable) -> EventDescription {
     let (lane, kind, text) = match event {
-        ReplicaEvent::Raft(event) => raft::display::note(event, nodes),
+        ReplicaEvent::Raft(event) => raft::display::describe_event(event, nodes),
         ReplicaEvent::Applied { index, is_duplicate, .. } => {
             let text = match is_duplicate {
                 true => format!("skips entry {}: duplicate command", index.0),
@@ -100,7 +102,11 @@ pub fn event(event: &ReplicaEvent, nodes: &NodeTable) -> EventDescription {
         ReplicaEvent::Restored { index, items, .. } => (
             TimelineLane::Network,
             "restored",
-            format!("restores its store from the snapshot at index {}: {}", index.0, pluralize(items.len(), "key")),
+            format!(
+                "restores its store from the snapshot at index {}: {}",
+                index.0,
+                pluralize(items.len(), "key")
+            ),
         ),
         ReplicaEvent::CommandRejected(reason) => {
             let reason = match reason {
@@ -108,13 +114,17 @@ pub fn event(event: &ReplicaEvent, nodes: &NodeTable) -> EventDescription {
                 RaftError::NotVoter => "the node is not a voter and cannot become leader",
                 RaftError::Transferring => "timed out waiting for a leadership transfer",
                 RaftError::NotLeader(_) => "the node is not the leader",
-                RaftError::Busy | RaftError::Full => "timed out waiting for other changes to complete",
+                RaftError::Busy | RaftError::Full => {
+                    "timed out waiting for other changes to complete"
+                }
             };
             (TimelineLane::Protocol, "refused", format!("rejects the command: {reason}"))
         }
-        ReplicaEvent::TooStale { .. } => {
-            (TimelineLane::Network, "too-stale", String::from("rejects the read: staleness bound exceeded"))
-        }
+        ReplicaEvent::TooStale { .. } => (
+            TimelineLane::Network,
+            "too-stale",
+            String::from("rejects the read: staleness bound exceeded"),
+        ),
     };
     EventDescription::new(lane, kind, text)
 }

@@ -33,7 +33,7 @@ pub fn explain(
         if steps.len() >= MAX_STEPS {
             break;
         }
-        if nodes.get(event.node).is_none_or(|actor| actor.cluster != cluster) {
+        if nodes.get(event.node).is_none_or(|info| info.cluster != cluster) {
             continue;
         }
         if let Some(ReplicaEvent::Raft(raft::RaftEvent::RoleChanged {
@@ -96,14 +96,15 @@ impl<'a> EntryTracker<'a> {
                 let entry = entries.get(usize::try_from(offset).ok()?)?;
                 if entry.term.0 != self.term {
                     self.holders.retain(|other| *other != node);
-                    return has_entry.then(|| String::from("overwrites the entry with a conflicting one"));
+                    return has_entry
+                        .then(|| String::from("overwrites the entry with a conflicting one"));
                 }
                 if has_entry {
                     return None;
                 }
-                let first = self.holders.is_empty();
+                let is_first_holder = self.holders.is_empty();
                 self.holders.push(node);
-                Some(String::from(match first {
+                Some(String::from(match is_first_holder {
                     true => "proposes the entry as leader",
                     false => "appends the entry to its log",
                 }))
@@ -121,7 +122,7 @@ impl<'a> EntryTracker<'a> {
                 self.committed.push(node);
                 let suffix = match upto.0 - self.index {
                     0 => String::new(),
-                    more => format!(" (along with {more} after it)"),
+                    later_entries => format!(" (along with {later_entries} after it)"),
                 };
                 Some(match is_leader {
                     true => format!("commits the entry{suffix}: durable on a quorum"),

@@ -45,19 +45,19 @@ impl RaftMonitor {
         let EventMeta { at, seq, node } = meta;
         match event {
             ReplicaEvent::Raft(event) => {
-                let committed = self.checker.committed();
+                let previous_commit_index = self.checker.committed();
                 self.checker.observe(at, seq, node, event);
-                let raft::RaftEvent::Committed { upto, counted: quorum_members } = event else {
+                let raft::RaftEvent::Committed { upto, quorum_members } = event else {
                     return false;
                 };
                 if let Some(members) = quorum_members {
                     self.check_commit_durability(meta, *upto, members, cluster);
                 }
                 // Newly committed entries may have reached the disks earlier.
-                let advanced = self.checker.committed() > committed;
+                let advanced = self.checker.committed() > previous_commit_index;
                 let nodes = cluster.nodes().take_while(|_| advanced);
-                nodes.fold(false, |quorum_members, node| {
-                    self.update_ledger(node, cluster, common) | quorum_members
+                nodes.fold(false, |ledger_changed, node| {
+                    self.update_ledger(node, cluster, common) | ledger_changed
                 })
             }
             ReplicaEvent::Applied { index, digest, .. }
@@ -80,8 +80,8 @@ impl RaftMonitor {
         match fault {
             Fault::Started => self.checker.on_started(node),
             Fault::Wiped => self.checker.on_wiped(node),
-            Fault::Unsynced { .. } => self.checker.on_disk_lied(node),
-            Fault::Torn { .. } | Fault::Corrupted => {}
+            Fault::UnsyncedWritesLost { .. } => self.checker.on_disk_lied(node),
+            Fault::WritesTorn { .. } | Fault::Corrupted => {}
             _ => return false,
         }
         self.update_ledger(node, cluster, common)
@@ -106,19 +106,19 @@ impl RaftMonitor {
         cluster: &ClusterView<'_, Process>,
         common: &mut CommonMetrics,
     ) -> bool {
-        let replica =
+        let is_replica =
             cluster.contains(node) && matches!(cluster.config(node), Some(Config::Replica(_)));
-        let Some(disk) = cluster.durable(node).filter(|_| replica) else { return false };
+        let Some(disk) = cluster.durable(node).filter(|_| is_replica) else { return false };
         let acknowledged = cluster.acknowledged_durable(node);
         let disk = acknowledged.as_ref().unwrap_or(disk);
-        let upto = match disk.corruption == Corruption::default() {
+        let durable_index = match disk.corruption == Corruption::default() {
             true => self.checker.committed_prefix(disk),
             false => self.checker.committed_prefix(&disk.recover().durable),
         };
-        if common.ledger.durable_index(node) == Some(upto.0) {
+        if common.ledger.durable_index(node) == Some(durable_index.0) {
             return false;
         }
-        common.ledger.record_durable_index(node, upto.0, cluster.now());
+        common.ledger.record_durable_index(node, durable_index.0, cluster.now());
         true
     }
 
@@ -126,7 +126,7 @@ impl RaftMonitor {
     fn check_commit_durability(
         &mut self,
         meta: EventMeta,
-        upto: raft::Index,
+        commit_index: raft::Index,
         members: &Membership,
         cluster: &ClusterView<'_, Process>,
     ) {
@@ -134,8 +134,8 @@ impl RaftMonitor {
         let Some(Process::Replica(replica)) = cluster.machine(node) else { return };
         // The leader may have compacted its log in this step, but compaction retains the latest
         // entries.
-        let Some(term) = replica.raft().log().term(upto) else { return };
-        let entry_id = raft::EntryId::new(upto, term);
+        let Some(term) = replica.raft().log().term(commit_index) else { return };
+        let entry_id = raft::EntryId::new(commit_index, term);
         let has_entry = |voter: NodeId| {
             cluster.durable(voter).is_some_and(|disk: &raft::Durable<Kv>| {
                 disk.replica == Some(members.replica_of(voter)) && disk.covers(entry_id)
@@ -177,7 +177,9 @@ impl RaftKvInvariant {
         let mut violations = input.monitor.checker.violations().iter();
         match self {
             Self::Agreement => violations.next(),
-            Self::Single(law) => violations.find(|violation| violation.invariant == law),
+            Self::Single(invariant) => {
+                violations.find(|violation| violation.invariant == invariant)
+            }
         }
     }
 }
@@ -214,7 +216,7 @@ impl Invariant<Process> for RaftKvInvariant {
         let coverage = input.monitor.checker.coverage();
         let (message, exercised) = match self {
             Self::Agreement => ("no entry was committed", coverage.commits > 0),
-            Self::Single(law) => law.exercised(&coverage),
+            Self::Single(invariant) => invariant.exercised(&coverage),
         };
         (!exercised && self.holds(input)).then_some(message)
     }

@@ -34,9 +34,15 @@ pub const READ_MODES: &[KeywordDoc] = &[
     ("index", "ReadIndex; served by the leader after a quorum confirms its leadership"),
     ("lease", "served locally by the leader while its lease is valid"),
     ("follower", "served by any replica after obtaining a read index from the leader"),
-    ("within", "bounded staleness; served by any replica that was up to date within the given time"),
+    (
+        "within",
+        "bounded staleness; served by any replica that was up to date within the given time",
+    ),
     ("session", "read-your-writes; served by any replica that has applied the client's last write"),
-    ("monotonic", "monotonic reads; served by any replica that has applied everything the client has seen"),
+    (
+        "monotonic",
+        "monotonic reads; served by any replica that has applied everything the client has seen",
+    ),
     ("local", "served immediately by any replica, with unbounded staleness"),
 ];
 

@@ -163,7 +163,7 @@ impl KvStore {
     }
 
     fn apply_op(&mut self, index: Index, op: &Op) -> Outcome {
-        if let OpKind::Scan(count) = op.verb {
+        if let OpKind::Scan(count) = op.kind {
             return self.scan(&op.key, count);
         }
         let current = self.get(&op.key).map(|item| &item.value);
@@ -252,8 +252,8 @@ mod tests {
         Some(Value::Text(value.into()))
     }
 
-    fn make_op(verb: OpKind, key: &str, value: Option<Value>, expected: Option<Value>) -> Op {
-        Op { verb, key: Key::new(key), value, expected }
+    fn make_op(kind: OpKind, key: &str, value: Option<Value>, expected: Option<Value>) -> Op {
+        Op { kind, key: Key::new(key), value, expected }
     }
 
     fn apply_one(store: &mut KvStore, seq: u32, op: Op) -> ApplyResult {

@@ -41,8 +41,8 @@ pub enum Message {
 }
 
 tagged!(Message {
-    16 Raft(a),
-    17 ClientRequest(a),
+    16 Raft(payload),
+    17 ClientRequest(payload),
     18 ClientReply { op, outcomes, index },
     19 NotLeader { op, leader },
     20 JoinRequest { voter },
@@ -76,9 +76,13 @@ impl Message {
         HEADER_BYTES
             + match self {
                 Self::Raft(message) => message.bytes(),
-                Self::ClientRequest(request) => REQUEST_OVERHEAD_BYTES + request.ops.iter().map(Op::bytes).sum::<u64>(),
+                Self::ClientRequest(request) => {
+                    REQUEST_OVERHEAD_BYTES + request.ops.iter().map(Op::bytes).sum::<u64>()
+                }
                 Self::ClientReply { outcomes, .. } => outcomes.iter().map(Outcome::bytes).sum(),
-                Self::NotLeader { .. } | Self::JoinRequest { .. } | Self::LeaveRequest => CONTROL_BYTES,
+                Self::NotLeader { .. } | Self::JoinRequest { .. } | Self::LeaveRequest => {
+                    CONTROL_BYTES
+                }
             }
     }
 
@@ -86,8 +90,8 @@ impl Message {
     #[must_use]
     pub fn entry_count(&self) -> u64 {
         match self {
-            Self::Raft(message) => message.entries(),
-            Self::ClientRequest(request) => request.ops.iter().map(|op| op.verb.key_count()).sum(),
+            Self::Raft(message) => message.entry_count(),
+            Self::ClientRequest(request) => request.ops.iter().map(|op| op.kind.key_count()).sum(),
             Self::ClientReply { .. }
             | Self::NotLeader { .. }
             | Self::JoinRequest { .. }
@@ -112,7 +116,7 @@ impl Message {
     #[must_use]
     pub fn class(&self) -> MessageClass {
         match self {
-            Self::Raft(message) => message.form(),
+            Self::Raft(message) => message.message_class(),
             Self::ClientRequest(_) => MessageClass::Request,
             Self::ClientReply { .. } | Self::NotLeader { .. } => MessageClass::Response,
             Self::JoinRequest { .. } | Self::LeaveRequest => MessageClass::Control,
@@ -129,7 +133,9 @@ pub enum Timer {
     /// The next operation of a client's workload is due.
     NextOperation,
     /// The client's request with this number timed out.
-    Timeout(u32),
+    Timeout {
+        op: u32,
+    },
     Raft(raft::Timer),
 }
 
@@ -137,8 +143,8 @@ tagged!(Timer {
     1 MembershipRetry,
     2 Resend,
     3 NextOperation,
-    4 Timeout(a),
-    5 Raft(a),
+    4 Timeout { op },
+    5 Raft(payload),
 });
 
 /// Requests from the scenario to a node.
@@ -161,12 +167,12 @@ pub enum Request {
 }
 
 tagged!(Request {
-    0 Get(a),
+    0 Get(payload),
     1 Put(a, b),
-    2 SetWorkload(a),
+    2 SetWorkload(payload),
     3 Leave,
     7 Batch(a, b),
-    8 Admin(a),
+    8 Admin(payload),
     9 Campaign,
     10 Compact,
 });
@@ -198,9 +204,9 @@ pub enum ReplicaEvent {
 }
 
 tagged!(ReplicaEvent {
-    20 Raft(a),
+    20 Raft(payload),
     21 Applied { index, is_duplicate, items, digest },
     22 Restored { index, items, digest },
     23 TooStale { op },
-    24 CommandRejected(a),
+    24 CommandRejected(payload),
 });

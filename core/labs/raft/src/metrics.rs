@@ -51,10 +51,10 @@ impl MetricsCollector for RaftMetrics {
     ) {
         match event {
             ReplicaEvent::Raft(event) => {
-                let elections = self.elections;
+                let elections_before = self.elections;
                 self.record_raft_event(node, at, event);
                 let bucket = common.series.bucket_mut(at);
-                bucket.elections += (self.elections - elections) as u32;
+                bucket.elections += (self.elections - elections_before) as u32;
                 (bucket.committed, bucket.max_log_len) =
                     (self.commit_index, self.longest_log_len());
             }
@@ -74,7 +74,9 @@ impl MetricsCollector for RaftMetrics {
             ReplicaEvent::Raft(RaftEvent::RoleChanged { role: Role::Leader, term, .. }) => {
                 Some(LeadershipChange::Elected(term.0))
             }
-            ReplicaEvent::Raft(RaftEvent::RoleChanged { .. }) => Some(LeadershipChange::SteppedDown),
+            ReplicaEvent::Raft(RaftEvent::RoleChanged { .. }) => {
+                Some(LeadershipChange::SteppedDown)
+            }
             _ => None,
         }
     }
@@ -84,21 +86,22 @@ impl MetricsCollector for RaftMetrics {
         clusters: &(impl Iterator<Item = &'m Self> + Clone),
         now: Time,
     ) -> Option<Number> {
-        let sum = |f: fn(&Self) -> u64| -> u64 { clusters.clone().map(f).sum() };
-        let max = |f: fn(&Self) -> u64| clusters.clone().map(f).max().unwrap_or(0);
+        let sum = |metric: fn(&Self) -> u64| -> u64 { clusters.clone().map(metric).sum() };
+        let max = |metric: fn(&Self) -> u64| clusters.clone().map(metric).max().unwrap_or(0);
         Some(match name {
-            "elections" => Number::count(sum(|m| m.elections)),
-            "terms" => Number::count(max(|m| m.max_term)),
-            "committed" => Number::count(max(|m| m.commit_index)),
+            "elections" => Number::count(sum(|metrics| metrics.elections)),
+            "terms" => Number::count(max(|metrics| metrics.max_term)),
+            "committed" => Number::count(max(|metrics| metrics.commit_index)),
             "idle" => {
-                let idle = clusters.clone().map(|m| now.since(m.last_commit_at).0).max();
+                let idle =
+                    clusters.clone().map(|metrics| now.since(metrics.last_commit_at).0).max();
                 Number::time(idle.unwrap_or(0))
             }
-            "truncated" => Number::count(sum(|m| m.truncations)),
-            "snapshots" => Number::count(sum(|m| m.snapshots_taken)),
-            "installed" => Number::count(sum(|m| m.snapshots_installed)),
-            "log" => Number::count(max(|m| m.peak_log_len)),
-            "deduplicated" => Number::count(sum(|m| m.duplicate_commands)),
+            "truncated" => Number::count(sum(|metrics| metrics.truncations)),
+            "snapshots" => Number::count(sum(|metrics| metrics.snapshots_taken)),
+            "installed" => Number::count(sum(|metrics| metrics.snapshots_installed)),
+            "log" => Number::count(max(|metrics| metrics.peak_log_len)),
+            "deduplicated" => Number::count(sum(|metrics| metrics.duplicate_commands)),
             _ => return None,
         })
     }
@@ -114,8 +117,7 @@ impl RaftMetrics {
             RaftEvent::Appended { after, entries } => {
                 let log_bounds = self.log_bounds.entry(node).or_default();
                 log_bounds.last_index = after.0 + entries.len() as u64;
-                self.peak_log_len =
-                    self.peak_log_len.max(log_bounds.entry_count());
+                self.peak_log_len = self.peak_log_len.max(log_bounds.entry_count());
             }
             RaftEvent::Truncated { after } => {
                 self.truncations += 1;
@@ -134,7 +136,8 @@ impl RaftMetrics {
             RaftEvent::SnapshotInstalled { last_included, .. } => {
                 self.snapshots_installed += 1;
                 let index = last_included.index.0;
-                self.log_bounds.insert(node, LogBounds { snapshot_index: index, last_index: index });
+                self.log_bounds
+                    .insert(node, LogBounds { snapshot_index: index, last_index: index });
             }
             RaftEvent::Voted { .. }
             | RaftEvent::Members { .. }

@@ -22,7 +22,7 @@ pub fn mutate(message: &Message, mutation: &MessageMutation) -> Option<Message> 
             })))
         }
         (MessageMutation::Value(value), Message::Raft(message)) => {
-            let Body::Append { prev, entries, commit, acked } = &message.body else {
+            let Body::Append { prev, entries, commit, prev_acked } = &message.body else {
                 return None;
             };
             let entries = entries.iter().map(|entry| match &entry.data {
@@ -33,8 +33,8 @@ pub fn mutate(message: &Message, mutation: &MessageMutation) -> Option<Message> 
                 }
                 EntryData::Noop | EntryData::Members(_) => entry.clone(),
             });
-            let (prev, commit, acked) = (*prev, *commit, *acked);
-            let body = Body::Append { prev, entries: entries.collect(), commit, acked };
+            let (prev, commit, prev_acked) = (*prev, *commit, *prev_acked);
+            let body = Body::Append { prev, entries: entries.collect(), commit, prev_acked };
             Some(Message::Raft(Rc::new(raft::Message {
                 term: message.term,
                 replica: message.replica,

@@ -49,7 +49,7 @@ impl ReadAttribution<ReplicaEvent> for Process {
             | Timer::MembershipRetry
             | Timer::Resend
             | Timer::NextOperation
-            | Timer::Timeout(_) => TimerRole::Other,
+            | Timer::Timeout { .. } => TimerRole::Other,
         }
     }
 
@@ -61,7 +61,7 @@ impl ReadAttribution<ReplicaEvent> for Process {
 /// The fraction of `entries` that are read-only commands, in millionths.
 fn read_share(entries: &[Entry<Kv>]) -> u32 {
     let is_read = |entry: &&Entry<Kv>| match &entry.data {
-        EntryData::Command(command) => command.ops.iter().all(|op| op.verb.is_read()),
+        EntryData::Command(command) => command.ops.iter().all(|op| op.kind.is_read()),
         EntryData::Noop | EntryData::Members(_) => false,
     };
     let count = entries.iter().filter(is_read).count() as u64;

@@ -30,7 +30,7 @@ tagged!(ReadMode {
     1 Index,
     2 Lease,
     3 Follower,
-    4 Within(a),
+    4 Within(payload),
     5 Session,
     6 Monotonic,
     7 Local,

@@ -2,9 +2,9 @@
 //!
 //! Writes go through the log. Reads follow the request's `ReadMode`:
 //!
-//! - `log`, `index` and `follower` are linearizable without clock assumptions.
-//! - `lease` is linearizable if clock drift is bounded.
-//! - `within` bounds staleness if clocks are synchronized.
+//! - `state_machine`, `index` and `follower` are linearizable without clock assumptions.
+//! - `use_lease` is linearizable if clock drift is bounded.
+//! - `run_embedded` bounds staleness if clocks are synchronized.
 //! - `session` and `monotonic` give per-client guarantees only.
 //! - `local` can be arbitrarily stale.
 
@@ -62,21 +62,21 @@ struct PendingRead {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum LeaderCommand {
     /// The new voters and learners.
-    Members(Rc<[NodeId]>, Rc<[NodeId]>),
+    Members { voters: Rc<[NodeId]>, learners: Rc<[NodeId]> },
     /// Transfers leadership to this node.
     Transfer(NodeId),
 }
 
 tagged!(LeaderCommand {
-    0 Members(a, b),
-    1 Transfer(a),
+    0 Members { voters, learners },
+    1 Transfer(payload),
 });
 
 #[derive(Clone, Debug)]
 pub struct Replica {
     config: Rc<ReplicaConfig>,
     /// The Raft node and the store to which it applies committed entries.
-    log: raft::Replica<Kv>,
+    state_machine: raft::Replica<Kv>,
     proposals: Vec<PendingProposal>,
     reads: Vec<PendingRead>,
     last_read_id: u64,
@@ -124,14 +124,14 @@ impl Replica {
         durable: &raft::Durable<Kv>,
         ctx: &mut ProcessContext<'_>,
     ) -> Self {
-        let node = ctx.within(|inner| raft::Node::start(&config.raft, durable, inner));
+        let node = ctx.run_embedded(|raft_ctx| raft::Node::start(&config.raft, durable, raft_ctx));
         let mut store = KvStore::default();
         for item in config.preloaded.iter() {
             store.preload(item.clone());
         }
         let mut replica = Self {
             config: config.clone(),
-            log: raft::Replica::new(node, Rc::new(store), config.options.clone()),
+            state_machine: raft::Replica::new(node, Rc::new(store), config.options.clone()),
             proposals: Vec::new(),
             reads: Vec::new(),
             last_read_id: 0,
@@ -149,21 +149,21 @@ impl Replica {
 
     #[must_use]
     pub fn raft(&self) -> &raft::Node<Kv> {
-        self.log.node()
+        self.state_machine.node()
     }
 
     fn raft_mut(&mut self) -> &mut raft::Node<Kv> {
-        self.log.node_mut()
+        self.state_machine.node_mut()
     }
 
     #[must_use]
     pub fn store(&self) -> &KvStore {
-        self.log.state()
+        self.state_machine.state()
     }
 
     #[must_use]
     pub fn applied(&self) -> Index {
-        self.log.applied()
+        self.state_machine.applied()
     }
 
     pub fn step(&mut self, input: Input<Process>, ctx: &mut ProcessContext<'_>) {
@@ -171,7 +171,7 @@ impl Replica {
         match input {
             Input::Message { from, message } => self.handle_message(from, message, ctx),
             Input::Timer(Timer::Raft(timer)) => {
-                ctx.within(|inner| self.raft_mut().on_timer(timer, inner));
+                ctx.run_embedded(|raft_ctx| self.raft_mut().on_timer(timer, raft_ctx));
             }
             Input::Timer(Timer::MembershipRetry) => self.send_membership_request(ctx),
             Input::Timer(Timer::Resend) => {}
@@ -198,8 +198,8 @@ impl Replica {
             Request::Campaign if !self.raft().is_promotable() => {
                 ctx.trace(ReplicaEvent::CommandRejected(RaftError::NotVoter));
             }
-            Request::Campaign => ctx.within(|inner| self.raft_mut().campaign(inner)),
-            Request::Compact => ctx.within(|inner| self.log.compact(inner)),
+            Request::Campaign => ctx.run_embedded(|raft_ctx| self.raft_mut().campaign(raft_ctx)),
+            Request::Compact => ctx.run_embedded(|raft_ctx| self.state_machine.compact(raft_ctx)),
             _ => {}
         }
     }
@@ -207,7 +207,7 @@ impl Replica {
     fn handle_message(&mut self, from: NodeId, message: Message, ctx: &mut ProcessContext<'_>) {
         match message {
             Message::Raft(message) => {
-                ctx.within(|inner| self.raft_mut().receive(from, &message, inner));
+                ctx.run_embedded(|raft_ctx| self.raft_mut().receive(from, &message, raft_ctx));
             }
             Message::ClientRequest(request) => self.handle_client_request(from, &request, ctx),
             // Only the leader can change the membership.
@@ -236,9 +236,7 @@ impl Replica {
     ) {
         if self.proposals.len() + self.reads.len() >= MAX_PENDING_REQUESTS {
             self.redirect(client, request.op, ctx);
-        } else if request.read_mode == Some(ReadMode::Log)
-            || request.read_mode.is_none()
-        {
+        } else if request.read_mode == Some(ReadMode::Log) || request.read_mode.is_none() {
             self.propose(client, request, ctx);
         } else {
             self.start_read(client, request, ctx);
@@ -265,7 +263,8 @@ impl Replica {
         ctx: &mut ProcessContext<'_>,
     ) {
         let command = Rc::new(Command::new(request.session, request.op, request.ops.clone()));
-        let proposed = ctx.within(|inner| self.raft_mut().propose(alloc::vec![command], inner));
+        let proposed =
+            ctx.run_embedded(|raft_ctx| self.raft_mut().propose(alloc::vec![command], raft_ctx));
         match proposed {
             Ok(entry_id) => {
                 self.proposals.push(PendingProposal { entry_id, client, op: request.op });
@@ -303,16 +302,18 @@ impl Replica {
                 read.min_index = None;
                 let (read_id, client_id) = (self.last_read_id, request.session);
                 self.reads.push(read);
-                let lease = read_mode == ReadMode::Lease;
-                ctx.within(|inner| self.raft_mut().read(read_id, client_id, lease, inner));
+                let use_lease = read_mode == ReadMode::Lease;
+                ctx.run_embedded(|raft_ctx| {
+                    self.raft_mut().read(read_id, client_id, use_lease, raft_ctx)
+                });
                 return;
             }
             ReadMode::Within(max_staleness) => {
-                let fresh = self
+                let is_fresh_enough = self
                     .raft()
                     .safe_time()
-                    .is_some_and(|stamp| ctx.now.since(stamp) <= max_staleness);
-                if !fresh {
+                    .is_some_and(|safe_time| ctx.now.since(safe_time) <= max_staleness);
+                if !is_fresh_enough {
                     ctx.trace(ReplicaEvent::TooStale { op: request.op });
                     self.redirect(client, request.op, ctx);
                     return;
@@ -325,19 +326,25 @@ impl Replica {
         self.reads.push(read);
     }
 
-    fn reply(&self, client: NodeId, op: u32, outcomes: CommandResult, ctx: &mut ProcessContext<'_>) {
+    fn reply(
+        &self,
+        client: NodeId,
+        op: u32,
+        outcomes: CommandResult,
+        ctx: &mut ProcessContext<'_>,
+    ) {
         ctx.send(client, Message::ClientReply { op, outcomes, index: self.applied() });
     }
 
     /// Runs after every input: applies committed entries, replies to clients, compacts the log and
     /// advances admin commands.
     fn process_ready(&mut self, ctx: &mut ProcessContext<'_>) {
-        if self.log.restore() {
+        if self.state_machine.restore() {
             let items: Vec<Item> = self.store().items().cloned().collect();
             let (index, digest) = (self.applied(), self.store().state_digest());
             ctx.trace(ReplicaEvent::Restored { index, items: items.into(), digest });
         }
-        while let Some((entry_id, applied)) = self.log.apply() {
+        while let Some((entry_id, applied)) = self.state_machine.apply() {
             if let Some(applied) = applied {
                 self.on_applied(entry_id, &applied, ctx);
             }
@@ -347,7 +354,9 @@ impl Replica {
             self.on_read_index(read_id, index, ctx);
         }
         self.serve_reads(ctx);
-        ctx.within(|inner| self.log.maybe_compact(self.config.max_log_bytes, inner));
+        ctx.run_embedded(|raft_ctx| {
+            self.state_machine.maybe_compact(self.config.max_log_bytes, raft_ctx)
+        });
         if self.raft().role() == Role::Leader {
             self.run_leader_commands(ctx);
         } else {
@@ -355,7 +364,7 @@ impl Replica {
             self.join_requests.clear();
             self.discard_obsolete_command();
         }
-        ctx.within(|inner| self.raft_mut().end_batch(inner));
+        ctx.run_embedded(|raft_ctx| self.raft_mut().end_batch(raft_ctx));
     }
 
     fn on_applied(
@@ -426,8 +435,10 @@ impl Replica {
         let mut remaining = Vec::new();
         for read in core::mem::take(&mut self.reads) {
             if is_ready(&read) {
-                let execute = |op: &Op| match op.verb {
-                    OpKind::Scan(count) => Rc::make_mut(self.log.state_mut()).scan(&op.key, count),
+                let execute = |op: &Op| match op.kind {
+                    OpKind::Scan(count) => {
+                        Rc::make_mut(self.state_machine.state_mut()).scan(&op.key, count)
+                    }
                     _ => self.store().lookup(&op.key),
                 };
                 let outcomes = read.request.ops.iter().map(execute).collect();

@@ -64,8 +64,8 @@ impl LeaderRouter {
 impl From<ClientTimer> for Timer {
     fn from(timer: ClientTimer) -> Self {
         match timer {
-            ClientTimer::Next => Self::NextOperation,
-            ClientTimer::Timeout(op) => Self::Timeout(op),
+            ClientTimer::NextOp => Self::NextOperation,
+            ClientTimer::Timeout(op) => Self::Timeout { op },
         }
     }
 }
@@ -104,8 +104,8 @@ impl Router for LeaderRouter {
 
     fn client_timer(timer: Timer) -> Option<ClientTimer> {
         match timer {
-            Timer::NextOperation => Some(ClientTimer::Next),
-            Timer::Timeout(op) => Some(ClientTimer::Timeout(op)),
+            Timer::NextOperation => Some(ClientTimer::NextOp),
+            Timer::Timeout { op } => Some(ClientTimer::Timeout(op)),
             Timer::MembershipRetry | Timer::Resend | Timer::Raft(_) => None,
         }
     }
@@ -114,7 +114,7 @@ impl Router for LeaderRouter {
         match request {
             Request::Get(key) => ClientCommand::Execute([Op::get(key)].into(), None),
             Request::Put(key, Value::Tombstone) => {
-                let delete = Op { verb: OpKind::Delete, key, value: None, expected: None };
+                let delete = Op { kind: OpKind::Delete, key, value: None, expected: None };
                 ClientCommand::Execute([delete].into(), None)
             }
             Request::Put(key, value) => ClientCommand::Execute([Op::put(key, value)].into(), None),
@@ -143,7 +143,7 @@ impl Router for LeaderRouter {
         mode: Option<ReadMode>,
         _: &mut ProcessContext<'_>,
     ) -> PendingRequest {
-        let is_read_only = ops.iter().all(|op| op.verb.is_read());
+        let is_read_only = ops.iter().all(|op| op.kind.is_read());
         let read_mode = is_read_only.then(|| mode.unwrap_or(self.config.router.read_mode));
         let min_index = match read_mode {
             Some(ReadMode::Session) => self.last_write_index,

@@ -9,7 +9,7 @@ use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use shardlab_base::text::quantity::Unit;
-use shardlab_base::text::reader::{ParseResult, Reader, range};
+use shardlab_base::text::reader::{ParseResult, Reader, parse_range};
 use shardlab_base::{Duration, NodeId};
 use shardlab_raft::bug::Bugs;
 use shardlab_raft::config::RaftConfigError;
@@ -17,7 +17,7 @@ use shardlab_raft::{self as raft, Membership};
 use shardlab_storage::Item;
 
 pub const MAX_REPLICAS: u64 = 25;
-const MAX_WINDOW: u64 = 10_000;
+const MAX_INFLIGHT_APPENDS: u64 = 10_000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Spec {
@@ -37,7 +37,7 @@ pub struct Spec {
     /// Size limit of one append, unless a single entry is larger.
     pub max_append_bytes: u64,
     /// Maximum number of in-flight appends per follower.
-    pub window: u32,
+    pub max_inflight_appends: u32,
     pub learners: u32,
 }
 
@@ -54,7 +54,7 @@ impl Default for Spec {
             max_log_bytes: Some(64 << 10),
             snapshot_chunk_bytes: config.snapshot_chunk_bytes,
             max_append_bytes: config.max_append_bytes,
-            window: config.max_inflight_appends,
+            max_inflight_appends: config.max_inflight_appends,
             learners: 0,
         }
     }
@@ -85,8 +85,7 @@ impl Spec {
             }
             "heartbeat" => {
                 reader.next_token();
-                self.heartbeat_interval =
-                    reader.duration("a heartbeat interval")?;
+                self.heartbeat_interval = reader.duration("a heartbeat interval")?;
             }
             "reads" => {
                 reader.next_token();
@@ -129,8 +128,8 @@ impl Spec {
             }
             "window" => {
                 reader.next_token();
-                self.window =
-                    reader.count("an in-flight append limit", 1, MAX_WINDOW)? as u32;
+                self.max_inflight_appends =
+                    reader.count("an in-flight append limit", 1, MAX_INFLIGHT_APPENDS)? as u32;
             }
             "no" => {
                 reader.next_token();
@@ -194,15 +193,17 @@ impl Spec {
     pub fn lease_drift_warning(&self, (slowest, fastest): (i32, i32)) -> Option<String> {
         let lease = self.lease?;
         let min_timeout = self.election_timeout.0;
-        let real_duration = |duration: Duration, rate: i32| {
+        let real_duration = |duration: Duration, drift_ppm: i32| {
             Duration(
-                duration.0.saturating_mul(1_000_000) / (1_000_000 + i64::from(rate)).max(1) as u64,
+                duration.0.saturating_mul(1_000_000)
+                    / (1_000_000 + i64::from(drift_ppm)).max(1) as u64,
             )
         };
         let (longest_lease, earliest_election) =
             (real_duration(lease, slowest), real_duration(min_timeout, fastest));
         (longest_lease >= earliest_election).then(|| {
-            let (longest_lease, earliest_election) = (longest_lease.0 / 1_000, earliest_election.0 / 1_000);
+            let (longest_lease, earliest_election) =
+                (longest_lease.0 / 1_000, earliest_election.0 / 1_000);
             format!(
                 "reads may be stale: with this clock drift, a {lease} lease can last \
                  {longest_lease}ms, but a new leader can be elected after {earliest_election}ms"
@@ -219,7 +220,7 @@ impl Spec {
             pre_vote: self.pre_vote,
             check_quorum: self.check_quorum,
             lease: self.lease,
-            max_inflight_appends: self.window,
+            max_inflight_appends: self.max_inflight_appends,
             snapshot_chunk_bytes: self.snapshot_chunk_bytes,
             max_append_bytes: self.max_append_bytes,
             ..raft::Config::default()
@@ -229,9 +230,9 @@ impl Spec {
     #[must_use]
     pub fn replica_config(&self, bootstrap: ReplicaBootstrap, bugs: &[Bug]) -> ReplicaConfig {
         let ReplicaBootstrap { initial_voters, members, preloaded, join_as_voter } = bootstrap;
-        let raft_bugs = bugs.iter().fold(Bugs::default(), |all, bug| match bug {
-            Bug::Raft(bug) => all.with(*bug),
-            Bug::NoDedup | Bug::ForgetClients | Bug::LocalRead | Bug::LongLease => all,
+        let raft_bugs = bugs.iter().fold(Bugs::default(), |enabled, bug| match bug {
+            Bug::Raft(bug) => enabled.with(*bug),
+            Bug::NoDedup | Bug::SnapshotOmitsSessions | Bug::LocalRead | Bug::LongLease => enabled,
         });
         let members = Rc::new(members);
         let raft_config = raft::Config { members, bugs: raft_bugs, ..self.raft_config() };
@@ -243,7 +244,7 @@ impl Spec {
             preloaded,
             options: KvOptions {
                 deduplicate: !bugs.contains(&Bug::NoDedup),
-                snapshot_sessions: !bugs.contains(&Bug::ForgetClients),
+                snapshot_sessions: !bugs.contains(&Bug::SnapshotOmitsSessions),
             },
             skip_read_confirmation: bugs.contains(&Bug::LocalRead),
         }
@@ -255,9 +256,9 @@ fn parse_election_timeout(reader: &mut Reader<'_, '_>) -> ParseResult<(Duration,
     let Some(token) = reader.next_token() else {
         return reader.expected_next(EXPECTED);
     };
-    match range(token.raw) {
+    match parse_range(token.raw) {
         Some((low, high)) if low.unit == Unit::Time && high.unit == Unit::Time => {
-            let duration = |millionths: i64| Duration(u64::try_from(millionths).unwrap_or(0));
+            let duration = |micros: i64| Duration(u64::try_from(micros).unwrap_or(0));
             Ok((duration(low.millionths), duration(high.millionths)))
         }
         _ => reader.expected(EXPECTED),
@@ -285,7 +286,7 @@ mod tests {
     use alloc::vec::Vec;
 
     fn parse(text: &str) -> Result<(Spec, u32), String> {
-        let lines = shardlab_base::text::token::lines(text);
+        let lines = shardlab_base::text::token::tokenize(text);
         let mut diagnostics = Vec::new();
         let mut reader = Reader::new(&lines[0], &mut diagnostics);
         let (mut spec, mut nodes) = (Spec::default(), 3);
@@ -311,8 +312,8 @@ mod tests {
 
     #[test]
     fn options_reach_replica_config() {
-        let (spec, nodes) =
-            parse("5 nodes, 2 learners, no pre-vote, no snapshots, window 7").expect("the options should parse");
+        let (spec, nodes) = parse("5 nodes, 2 learners, no pre-vote, no snapshots, window 7")
+            .expect("the options should parse");
         assert_eq!((nodes, spec.learners), (5, 2));
         let bootstrap = ReplicaBootstrap {
             initial_voters: Rc::from([NodeId(0)]),
@@ -320,13 +321,13 @@ mod tests {
             preloaded: Rc::from([]),
             join_as_voter: Some(true),
         };
-        let built = spec.replica_config(bootstrap.clone(), &[Bug::NoDedup]);
+        let config = spec.replica_config(bootstrap.clone(), &[Bug::NoDedup]);
         assert_eq!(
-            (built.raft.pre_vote, built.raft.max_inflight_appends, built.max_log_bytes),
+            (config.raft.pre_vote, config.raft.max_inflight_appends, config.max_log_bytes),
             (false, 7, u64::MAX)
         );
         assert_eq!(
-            (built.options.deduplicate, built.options.snapshot_sessions, built.join_as_voter),
+            (config.options.deduplicate, config.options.snapshot_sessions, config.join_as_voter),
             (false, true, Some(true))
         );
         assert!(spec.replica_config(bootstrap, &[]).options.deduplicate);

@@ -33,44 +33,53 @@ fn try_explain(
         _ => return None,
     };
     let cluster = nodes.get(response.node)?.cluster;
-    let in_cluster = |node: NodeId| nodes.get(node).is_some_and(|actor| actor.cluster == cluster);
+    let in_cluster = |node: NodeId| nodes.get(node).is_some_and(|info| info.cluster == cluster);
     let (ack, item) = latest_acked_write(trace, &key, invocation.seq, &in_cluster)?;
     if item.version <= read_version {
         return None;
     }
-    let server = find_reply_send(trace, response)?;
-    let applies = |event: &&Event<Process>| match crate::entry_history::lab_event(event) {
+    let reply_send = find_reply_send(trace, response)?;
+    let applies_write = |event: &&Event<Process>| match crate::entry_history::lab_event(event) {
         Some(ReplicaEvent::Applied { items, .. }) => {
             in_cluster(event.node)
                 && items.iter().any(|written| written.key == key && written.version >= item.version)
         }
         _ => false,
     };
-    let first_apply = trace.since(0).find(applies);
-    let server_apply = trace.since(0).filter(applies).find(|event| event.node == server.node);
+    let first_apply = trace.since(0).find(applies_write);
+    let server_apply =
+        trace.since(0).filter(applies_write).find(|event| event.node == reply_send.node);
     let mut steps = Vec::new();
-    let mut add = |event: &Event<Process>, text: String| {
+    let mut add_step = |event: &Event<Process>, text: String| {
         steps.push(ExplanationStep { seq: event.seq, text });
     };
     if let Some(first_apply) = first_apply {
-        add(first_apply, format!("applies the write of {} = {}", key.text(), item.value.format()));
+        add_step(
+            first_apply,
+            format!("applies the write of {} = {}", key.text(), item.value.format()),
+        );
     }
-    add(ack, format!("receives the acknowledgement of {} = {}", key.text(), item.value.format()));
-    add(invocation, format!("starts reading {} after the write was acknowledged", key.text()));
+    add_step(
+        ack,
+        format!("receives the acknowledgement of {} = {}", key.text(), item.value.format()),
+    );
+    add_step(invocation, format!("starts reading {} after the write was acknowledged", key.text()));
     let description = match server_apply {
-        Some(server_apply) if server_apply.seq < server.seq => {
+        Some(server_apply) if server_apply.seq < reply_send.seq => {
             "serves a stale value despite having applied the write"
         }
         _ => "serves the read locally before applying the write",
     };
-    add(server, String::from(description));
+    add_step(reply_send, String::from(description));
     let value = match outcome {
         Outcome::Found(item) => item.value.format(),
         _ => String::from("null"),
     };
-    add(response, format!("receives the stale value {value}"));
-    if let Some(server_apply) = server_apply.filter(|server_apply| server_apply.seq > server.seq) {
-        add(server_apply, String::from("applies the write after serving the read"));
+    add_step(response, format!("receives the stale value {value}"));
+    if let Some(server_apply) =
+        server_apply.filter(|server_apply| server_apply.seq > reply_send.seq)
+    {
+        add_step(server_apply, String::from("applies the write after serving the read"));
     }
     Some(steps)
 }
@@ -80,14 +89,14 @@ fn find_invocation(
     trace: &Trace<Process>,
     client: NodeId,
     op: u32,
-    before: u32,
+    before_seq: u32,
 ) -> Option<(&Event<Process>, Key)> {
-    let events = trace.since(0).take_while(|event| event.seq < before);
+    let events = trace.since(0).take_while(|event| event.seq < before_seq);
     let invocation =
         events.filter(|event| event.node == client).filter_map(|event| match &event.kind {
             SimEventKind::Traced(AnyTraceEvent::Client(client::ClientEvent::Invoked(
                 invocation,
-            ))) if invocation.op == op && invocation.verb == OpKind::Get => {
+            ))) if invocation.op == op && invocation.kind == OpKind::Get => {
                 Some((event, invocation.key.clone()))
             }
             _ => None,
@@ -98,10 +107,10 @@ fn find_invocation(
 fn latest_acked_write<'t>(
     trace: &'t Trace<Process>,
     key: &Key,
-    before: u32,
+    before_seq: u32,
     in_cluster: &impl Fn(NodeId) -> bool,
 ) -> Option<(&'t Event<Process>, &'t Item)> {
-    let events = trace.since(0).take_while(|event| event.seq < before);
+    let events = trace.since(0).take_while(|event| event.seq < before_seq);
     let written = events.filter_map(|event| match &event.kind {
         SimEventKind::Traced(AnyTraceEvent::Client(client::ClientEvent::Completed {
             outcome: Outcome::Written(item),

@@ -1,19 +1,19 @@
 //! Owned, serializable data for this lab's UI.
 
 use crate::read_mode::ReadMode;
-use crate::{Process, entry_history, fact};
+use crate::{Process, entry_history, inspect};
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_runtime::session::{EventView, Session};
 
-pub use crate::fact::{
+pub use crate::inspect::{
     ClientView, EntryKind, LogEntryView, MembershipStatus, ProgressView, RaftRole, ReplicaView,
 };
 
 /// The replicas of all groups, including crashed ones, ordered by node ID.
 #[must_use]
 pub fn replicas(session: &Session) -> Vec<ReplicaView> {
-    let mut replicas: Vec<_> = session.sites().flat_map(fact::replicas).collect();
+    let mut replicas: Vec<_> = session.all_cluster_nodes().flat_map(inspect::replicas).collect();
     replicas.sort_by_key(|replica| replica.id);
     replicas
 }
@@ -21,7 +21,7 @@ pub fn replicas(session: &Session) -> Vec<ReplicaView> {
 /// The clients of all groups, ordered by node ID.
 #[must_use]
 pub fn clients(session: &Session) -> Vec<ClientView> {
-    let mut clients: Vec<_> = session.sites().flat_map(fact::clients).collect();
+    let mut clients: Vec<_> = session.all_cluster_nodes().flat_map(inspect::clients).collect();
     clients.sort_by_key(|client| client.id);
     clients
 }
@@ -29,7 +29,10 @@ pub fn clients(session: &Session) -> Vec<ClientView> {
 /// The client with the given name.
 #[must_use]
 pub fn client(session: &Session, name: &str) -> Option<ClientView> {
-    session.sites().flat_map(fact::clients).find(|client| session.name(client.id) == name)
+    session
+        .all_cluster_nodes()
+        .flat_map(inspect::clients)
+        .find(|client| session.name(client.id) == name)
 }
 
 /// The events that replicated, committed or overwrote a log entry.

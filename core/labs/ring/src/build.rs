@@ -7,7 +7,7 @@ use super::map::{
 };
 use super::router::{ClientConfig, RingRouterConfig};
 use super::storage::StorageConfig;
-use super::{Config, Durable, Process, Request, Spec, fact, keywords};
+use super::{Config, Durable, Process, Request, Spec, inspect, keywords};
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -32,15 +32,15 @@ use shardlab_storage::{Batch, Key};
 pub struct RingCluster {
     pub controller: NodeId,
     /// The initial cluster map.
-    pub plan: SharedClusterMap,
+    pub cluster_map: SharedClusterMap,
     pub bugs: Rc<Vec<Bug>>,
 }
 
 impl RingCluster {
-    fn storage_config(&self, member: Member, plan: SharedClusterMap) -> Config {
+    fn storage_config(&self, member: Member, cluster_map: SharedClusterMap) -> Config {
         let (controller, bugs) = (self.controller, self.bugs.clone());
-        let Member { name, weight, site, .. } = member;
-        let config = StorageConfig { controller, name, weight, site, plan, bugs };
+        let Member { name, weight, failure_domain, .. } = member;
+        let config = StorageConfig { controller, name, weight, failure_domain, cluster_map, bugs };
         Config::Storage(Rc::new(config))
     }
 }
@@ -90,13 +90,13 @@ impl Setup for Spec {
     type Command = NoCommand;
 
     /// Also accepts unsupported strategies, so that parsing can reject them with a reason.
-    fn declares_cluster(word: &str) -> bool {
-        strategy::from_keyword(word).is_some()
+    fn declares_cluster(keyword: &str) -> bool {
+        strategy::from_keyword(keyword).is_some()
     }
 
-    fn parse(word: &str, reader: &mut Reader<'_, '_>) -> ParseResult<(Self, CommonConfig)> {
-        let Some(strategy) = strategy::from_keyword(word) else {
-            return reader.fail(format!("unknown cluster type `{word}`"));
+    fn parse(keyword: &str, reader: &mut Reader<'_, '_>) -> ParseResult<(Self, CommonConfig)> {
+        let Some(strategy) = strategy::from_keyword(keyword) else {
+            return reader.fail(format!("unknown cluster type `{keyword}`"));
         };
         if strategy.is_load_dependent() {
             return reader.fail(String::from(
@@ -120,29 +120,31 @@ impl Setup for Spec {
         for number in 1..=common.nodes {
             let short_name = format!("n{number}");
             let node = builder.register_node(&short_name, Role::Storage);
-            let site = builder.location(&short_name, &builder.full_name(&short_name));
+            let failure_domain = builder.location(&short_name, &builder.full_name(&short_name));
             let weight = builder.weight(&short_name);
-            members.push(Member::founding(node, short_name.as_str().into(), weight, site));
+            members.push(Member::new(node, short_name.as_str().into(), weight, failure_domain));
         }
-        let mut map = OwnershipMap::new(&strategy, common.replicas as usize, members);
-        if map.placement().needs_key_sample() {
-            map = map.trained_on(builder.key_set().iter());
+        let mut ownership = OwnershipMap::new(&strategy, common.replicas as usize, members);
+        if ownership.placement().needs_key_sample() {
+            ownership = ownership.fitted_to_keys(builder.key_set().iter());
         }
-        let plan = SharedClusterMap::new(ClusterMap {
+        let cluster_map = SharedClusterMap::new(ClusterMap {
             epoch: 1,
-            map,
-            next: None,
+            ownership,
+            next_ownership: None,
             task: None,
             phase: MigrationPhase::Idle,
             version_floor: 0,
         });
-        let state = RingCluster { controller, plan, bugs: Rc::new(bugs) };
-        let plan = &state.plan;
-        builder
-            .install(controller, Config::Controller(Rc::new(self.controller_config(plan.clone()))));
-        for member in plan.map.members() {
+        let state = RingCluster { controller, cluster_map, bugs: Rc::new(bugs) };
+        let cluster_map = &state.cluster_map;
+        builder.install(
+            controller,
+            Config::Controller(Rc::new(self.controller_config(cluster_map.clone()))),
+        );
+        for member in cluster_map.ownership.members() {
             let node = member.node;
-            builder.install(node, state.storage_config(member.clone(), plan.clone()));
+            builder.install(node, state.storage_config(member.clone(), cluster_map.clone()));
             builder.preload(node, |durable| durable.disk.provision());
         }
         state
@@ -157,7 +159,7 @@ impl Setup for Spec {
     }
 
     fn initial_replicas(state: &RingCluster, key: &Key) -> Owners {
-        state.plan.map.owners(key)
+        state.cluster_map.ownership.owners(key)
     }
 
     fn preload(durable: &mut Durable, batch: &Rc<Batch>) {
@@ -181,19 +183,19 @@ impl Setup for Spec {
             TopologyChange::Leave(short_name) => {
                 return submit_if_down(state, short_name, TopologyTask::Leave, builder);
             }
-            TopologyChange::Weight(short_name, weight) => {
+            TopologyChange::Weight { node: short_name, weight } => {
                 return submit_if_down(
                     state,
                     short_name,
-                    |node| TopologyTask::Weight(node, *weight),
+                    |node| TopologyTask::Weight { node, weight: *weight },
                     builder,
                 );
             }
             TopologyChange::Split(key) => TableEdit::Split(key.clone()),
             TopologyChange::Merge(key) => TableEdit::Merge(key.clone()),
-            TopologyChange::Move(key, to) => {
+            TopologyChange::Move { key, to } => {
                 let Some(node) = builder.find(to) else { return };
-                TableEdit::Assign(key.clone(), node)
+                TableEdit::Assign { key: key.clone(), node }
             }
         };
         builder.request(state.controller, Request::Edit(edit));
@@ -205,43 +207,46 @@ impl Setup for Spec {
         state: &RingCluster,
         builder: &Builder<'_, Process>,
     ) -> Option<Config> {
-        let router_config =
-            RingRouterConfig { controller: state.controller, plan: state.plan.clone() };
+        let router_config = RingRouterConfig {
+            controller: state.controller,
+            cluster_map: state.cluster_map.clone(),
+        };
         let config = ClientConfig::new(builder.cluster().common.timeout, router_config);
         Some(Config::Client(Rc::new(config)))
     }
 
     fn placement_view(
-        site: ClusterView<'_, Process>,
+        cluster: ClusterView<'_, Process>,
         state: &RingCluster,
     ) -> Option<PlacementView> {
-        fact::placement_view(site, state)
+        inspect::placement_view(cluster, state)
     }
 
     fn locate_key(
-        site: ClusterView<'_, Process>,
+        cluster: ClusterView<'_, Process>,
         state: &RingCluster,
         key: &str,
     ) -> Option<KeyLocation> {
-        let plan = fact::current_plan(site, state)?;
-        let owners = plan.map.owners(&Key::new(key));
-        let owners = owners.as_slice().iter().map(|node| site.node_table().name(*node)).collect();
-        Some(KeyLocation::from_placement(plan.map.placement(), key, owners))
+        let cluster_map = inspect::current_cluster_map(cluster, state)?;
+        let owners = cluster_map.ownership.owners(&Key::new(key));
+        let owners =
+            owners.as_slice().iter().map(|node| cluster.node_table().name(*node)).collect();
+        Some(KeyLocation::from_placement(cluster_map.ownership.placement(), key, owners))
     }
 
     fn pending_reason(
-        site: ClusterView<'_, Process>,
+        cluster: ClusterView<'_, Process>,
         state: &RingCluster,
         goal: &CommandGoal,
     ) -> Option<String> {
-        fact::pending_reason(site, state, goal)
+        inspect::pending_reason(cluster, state, goal)
     }
 
-    fn admin_request(order: &AdminCommand) -> Option<Request> {
-        Some(match order {
+    fn admin_request(command: &AdminCommand) -> Option<Request> {
+        Some(match command {
             AdminCommand::Leave => Request::Leave,
             AdminCommand::Weight(weight) => Request::Weight(*weight),
-            AdminCommand::SetWorkload(work) => Request::SetWorkload(work.clone()),
+            AdminCommand::SetWorkload(workload) => Request::SetWorkload(workload.clone()),
         })
     }
 
@@ -250,8 +255,8 @@ impl Setup for Spec {
             ClientOperation::Get(key) => Request::Get(key.clone()),
             ClientOperation::Put(key, value) => Request::Put(key.clone(), value.clone()),
             ClientOperation::Batch(ops, mode) => match (&**ops, mode) {
-                ([Op { verb: OpKind::Scan(count), key, .. }], None) => {
-                    Request::Scan(key.clone(), *count)
+                ([Op { kind: OpKind::Scan(count), key, .. }], None) => {
+                    Request::Scan { from: key.clone(), count: *count }
                 }
                 _ => return None,
             },
@@ -271,17 +276,17 @@ fn join(state: &RingCluster, joining: &JoiningNode, builder: &mut Builder<'_, Pr
         let disk = builder.world().durable(state.controller);
         let persistent = disk.and_then(|disk| disk.get::<Process>()?.controller_state.clone());
         if persistent.is_some_and(|persistent| persistent.is_leaving_or_retired(node)) {
-            submit_task(state, TopologyTask::Join(node, *weight), builder);
+            submit_task(state, TopologyTask::Join { node, weight: *weight }, builder);
         }
         return;
     }
     let node = builder.register_node(short_name, Role::Storage);
-    let initial_map = &state.plan.map;
-    let plan =
+    let initial_map = &state.cluster_map.ownership;
+    let cluster_map =
         SharedClusterMap::new(ClusterMap::empty(initial_map.strategy(), initial_map.replicas()));
-    let site = builder.location(short_name, name);
-    let member = Member::founding(node, short_name.clone(), *weight, site);
-    builder.install(node, state.storage_config(member, plan));
+    let failure_domain = builder.location(short_name, name);
+    let member = Member::new(node, short_name.clone(), *weight, failure_domain);
+    builder.install(node, state.storage_config(member, cluster_map));
     builder.start(node);
 }
 
@@ -305,7 +310,7 @@ fn submit_task(state: &RingCluster, task: TopologyTask, builder: &mut Builder<'_
             let persistent = &mut durable.controller_state;
             *persistent = Some(Rc::new(ControllerState::with_task(
                 persistent.as_deref(),
-                &state.plan,
+                &state.cluster_map,
                 task.clone(),
             )));
         });

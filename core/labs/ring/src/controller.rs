@@ -21,7 +21,7 @@ use shardlab_placement::failure_domain::FailureDomain;
 #[derive(Clone, Debug)]
 pub struct ControllerConfig {
     /// The initial cluster map.
-    pub plan: SharedClusterMap,
+    pub cluster_map: SharedClusterMap,
     pub heartbeat_interval: Duration,
     pub suspect_after: Duration,
     /// Downtime after which a node's data is re-replicated; `None` means never.
@@ -31,25 +31,25 @@ pub struct ControllerConfig {
 /// The controller's durable state.
 #[derive(Clone, Debug)]
 pub struct ControllerState {
-    pub plan: SharedClusterMap,
+    pub cluster_map: SharedClusterMap,
     tasks: VecDeque<TopologyTask>,
     /// Nodes that were decommissioned and must not rejoin automatically.
     retired: BTreeSet<NodeId>,
 }
 
 impl ControllerState {
-    fn initial(plan: &SharedClusterMap) -> Self {
-        Self { plan: plan.clone(), tasks: VecDeque::new(), retired: BTreeSet::new() }
+    fn initial(cluster_map: &SharedClusterMap) -> Self {
+        Self { cluster_map: cluster_map.clone(), tasks: VecDeque::new(), retired: BTreeSet::new() }
     }
 
     /// Adds a task to the on-disk state of a controller that is down.
     #[must_use]
     pub fn with_task(
         existing: Option<&Self>,
-        initial_plan: &SharedClusterMap,
+        initial_map: &SharedClusterMap,
         task: TopologyTask,
     ) -> Self {
-        let mut persistent = existing.cloned().unwrap_or_else(|| Self::initial(initial_plan));
+        let mut persistent = existing.cloned().unwrap_or_else(|| Self::initial(initial_map));
         persistent.readmit(&task);
         if !persistent.tasks.contains(&task) && persistent.tasks.len() < MAX_TASKS {
             persistent.tasks.push_back(task);
@@ -60,10 +60,10 @@ impl ControllerState {
     /// Whether the node has left or is due to leave, with no later join queued.
     #[must_use]
     pub fn is_leaving_or_retired(&self, node: NodeId) -> bool {
-        let changes = self.plan.task.iter().chain(&self.tasks);
+        let changes = self.cluster_map.task.iter().chain(&self.tasks);
         let last = changes.rev().find_map(|task| match task {
             TopologyTask::Leave(target) if *target == node => Some(true),
-            TopologyTask::Join(target, _) if *target == node => Some(false),
+            TopologyTask::Join { node: target, .. } if *target == node => Some(false),
             _ => None,
         });
         last.unwrap_or_else(|| self.retired.contains(&node))
@@ -71,7 +71,7 @@ impl ControllerState {
 
     /// An explicit join lets a retired node return.
     fn readmit(&mut self, task: &TopologyTask) {
-        if let TopologyTask::Join(node, _) = task {
+        if let TopologyTask::Join { node, .. } = task {
             self.retired.remove(node);
         }
     }
@@ -83,7 +83,7 @@ struct NodeLiveness {
     incarnation: u64,
     disk_id: u64,
     name: Option<Rc<str>>,
-    site: FailureDomain,
+    failure_domain: FailureDomain,
 }
 
 #[derive(Clone, Debug)]
@@ -91,11 +91,11 @@ pub struct Controller {
     config: Rc<ControllerConfig>,
     persistent: ControllerState,
     liveness: BTreeMap<NodeId, NodeLiveness>,
-    waiting: BTreeSet<NodeId>,
+    pending_nodes: BTreeSet<NodeId>,
     /// Blocked tasks and their blockers as last traced, to avoid duplicate events.
     blocked_tasks: Vec<(TopologyTask, Vec<NodeId>)>,
     /// Caches that no member needs catch-up, to avoid a scan on every heartbeat reply.
-    none_behind: bool,
+    all_caught_up: bool,
 }
 
 /// Further tasks are dropped while the queue is full.
@@ -108,26 +108,29 @@ impl Controller {
         ctx: &mut ProcessContext<'_>,
     ) -> Self {
         let persistent =
-            persistent.cloned().unwrap_or_else(|| ControllerState::initial(&config.plan));
+            persistent.cloned().unwrap_or_else(|| ControllerState::initial(&config.cluster_map));
         let mut controller = Self {
             config: config.clone(),
             persistent,
             liveness: BTreeMap::new(),
-            waiting: BTreeSet::new(),
+            pending_nodes: BTreeSet::new(),
             blocked_tasks: Vec::new(),
-            none_behind: false,
+            all_caught_up: false,
         };
-        for member in controller.persistent.plan.map.members().to_vec() {
+        for member in controller.persistent.cluster_map.ownership.members().to_vec() {
             controller.liveness_mut(member.node, ctx.now);
         }
         ctx.set_timer(Timer::Heartbeat, config.heartbeat_interval);
-        let interrupted = controller.persistent.plan.task.clone();
-        if interrupted.is_some() && controller.persistent.plan.phase == MigrationPhase::Streaming {
+        let interrupted = controller.persistent.cluster_map.task.clone();
+        if interrupted.is_some()
+            && controller.persistent.cluster_map.phase == MigrationPhase::Streaming
+        {
             // Restart the interrupted task under a new epoch.
             controller.requeue(interrupted);
             controller.abort_task(ctx);
-        } else if controller.persistent.plan.phase == MigrationPhase::Draining {
-            controller.waiting = controller.persistent.plan.all_nodes().into_iter().collect();
+        } else if controller.persistent.cluster_map.phase == MigrationPhase::Draining {
+            controller.pending_nodes =
+                controller.persistent.cluster_map.all_nodes().into_iter().collect();
         }
         controller
     }
@@ -138,13 +141,13 @@ impl Controller {
             incarnation: 0,
             disk_id: 0,
             name: None,
-            site: FailureDomain::default(),
+            failure_domain: FailureDomain::default(),
         })
     }
 
     #[must_use]
-    pub fn plan(&self) -> &SharedClusterMap {
-        &self.persistent.plan
+    pub fn cluster_map(&self) -> &SharedClusterMap {
+        &self.persistent.cluster_map
     }
 
     /// Queued tasks, excluding the running one.
@@ -161,8 +164,8 @@ impl Controller {
 
     /// Nodes that have not completed the current phase.
     #[must_use]
-    pub fn waiting(&self) -> &BTreeSet<NodeId> {
-        &self.waiting
+    pub fn pending_nodes(&self) -> &BTreeSet<NodeId> {
+        &self.pending_nodes
     }
 
     pub fn step(&mut self, input: Input<Process>, ctx: &mut ProcessContext<'_>) {
@@ -187,7 +190,7 @@ impl Controller {
                         task
                     }
                     Request::Get(_)
-                    | Request::Scan(..)
+                    | Request::Scan { .. }
                     | Request::Put(..)
                     | Request::SetWorkload(_)
                     | Request::Leave
@@ -202,28 +205,29 @@ impl Controller {
     fn on_message(&mut self, from: NodeId, message: Message, ctx: &mut ProcessContext<'_>) {
         match message {
             Message::Hello(hello) => {
-                let Hello { name, weight, site, incarnation, first_boot, disk_id } = *hello;
+                let Hello { name, weight, failure_domain, incarnation, first_boot, disk_id } =
+                    *hello;
                 let liveness = self.liveness_mut(from, ctx.now);
                 liveness.name = Some(name);
-                liveness.site = site;
+                liveness.failure_domain = failure_domain;
                 // Detect a restart before sending a map that lists the node as serving.
                 self.record_heartbeat(from, incarnation, first_boot, disk_id, ctx);
-                let known = self.persistent.plan.map.member(from).is_some();
-                if !known && !self.persistent.retired.contains(&from) {
-                    self.enqueue(TopologyTask::Join(from, weight));
+                let is_member = self.persistent.cluster_map.ownership.member(from).is_some();
+                if !is_member && !self.persistent.retired.contains(&from) {
+                    self.enqueue(TopologyTask::Join { node: from, weight });
                 }
                 // A joining node needs the map too: it may hold old keys to offer to their owners.
-                ctx.send(from, Message::ClusterMap(self.persistent.plan.clone()));
+                ctx.send(from, Message::ClusterMap(self.persistent.cluster_map.clone()));
             }
             Message::RequestTask(task) => self.enqueue(task),
             Message::HeartbeatAck { epoch, incarnation, first_boot, disk_id } => {
                 self.record_heartbeat(from, incarnation, first_boot, disk_id, ctx);
-                if epoch < self.persistent.plan.epoch {
-                    ctx.send(from, Message::ClusterMap(self.persistent.plan.clone()));
+                if epoch < self.persistent.cluster_map.epoch {
+                    ctx.send(from, Message::ClusterMap(self.persistent.cluster_map.clone()));
                 }
             }
             Message::GetClusterMap => {
-                ctx.send(from, Message::ClusterMap(self.persistent.plan.clone()));
+                ctx.send(from, Message::ClusterMap(self.persistent.cluster_map.clone()));
             }
             Message::Streamed { epoch } => {
                 self.on_phase_done(from, epoch, MigrationPhase::Streaming, ctx);
@@ -237,22 +241,24 @@ impl Controller {
     }
 
     fn enqueue(&mut self, task: TopologyTask) {
-        let plan = &self.persistent.plan;
+        let cluster_map = &self.persistent.cluster_map;
         let redundant = match &task {
-            TopologyTask::Join(node, _) => {
-                plan.map.member(*node).is_some() && !self.persistent.is_leaving_or_retired(*node)
+            TopologyTask::Join { node, .. } => {
+                cluster_map.ownership.member(*node).is_some()
+                    && !self.persistent.is_leaving_or_retired(*node)
             }
             TopologyTask::Leave(node) | TopologyTask::Replace(node) => {
-                plan.map.member(*node).is_none()
+                cluster_map.ownership.member(*node).is_none()
             }
-            TopologyTask::Weight(node, weight) => {
-                plan.map.member(*node).is_none_or(|member| member.weight == *weight)
+            TopologyTask::Weight { node, weight } => {
+                cluster_map.ownership.member(*node).is_none_or(|member| member.weight == *weight)
             }
-            TopologyTask::Edit(edit) => plan.map.edited(edit).is_none(),
+            TopologyTask::Edit(edit) => cluster_map.ownership.edited(edit).is_none(),
             TopologyTask::Repair => false,
         };
-        let known = plan.task.as_ref() == Some(&task) || self.persistent.tasks.contains(&task);
-        if !redundant && !known && self.persistent.tasks.len() < MAX_TASKS {
+        let is_duplicate =
+            cluster_map.task.as_ref() == Some(&task) || self.persistent.tasks.contains(&task);
+        if !redundant && !is_duplicate && self.persistent.tasks.len() < MAX_TASKS {
             self.persistent.tasks.push_back(task);
         }
     }
@@ -267,12 +273,12 @@ impl Controller {
 
     /// Heartbeats need no fence, because they carry no map.
     fn send_heartbeats(&self, ctx: &mut ProcessContext<'_>) {
-        let plan = &self.persistent.plan;
-        let mut nodes = plan.all_nodes();
+        let cluster_map = &self.persistent.cluster_map;
+        let mut nodes = cluster_map.all_nodes();
         for task in &self.persistent.tasks {
             // Skip joiners whose names a controller crash erased; without heartbeats they resend
             // `Hello`.
-            if let TopologyTask::Join(node, _) = task
+            if let TopologyTask::Join { node, .. } = task
                 && self.liveness.get(node).is_some_and(|liveness| liveness.name.is_some())
             {
                 nodes.push(*node);
@@ -281,42 +287,47 @@ impl Controller {
         nodes.sort();
         nodes.dedup();
         for node in nodes {
-            ctx.send(node, Message::Heartbeat { epoch: plan.epoch });
+            ctx.send(node, Message::Heartbeat { epoch: cluster_map.epoch });
         }
     }
 
     fn detect_failures(&mut self, ctx: &mut ProcessContext<'_>) {
-        let plan = self.persistent.plan.clone();
-        for member in plan.map.members() {
+        let cluster_map = self.persistent.cluster_map.clone();
+        for member in cluster_map.ownership.members() {
             let last_seen = self.liveness_mut(member.node, ctx.now).last_seen;
-            let silent = ctx.now.since(last_seen);
-            if silent > self.config.suspect_after && member.status != RingMemberStatus::Suspected {
+            let since_heartbeat = ctx.now.since(last_seen);
+            if since_heartbeat > self.config.suspect_after
+                && member.status != RingMemberStatus::Suspected
+            {
                 ctx.trace(RingEvent::Suspected(member.node));
                 let status = RingMemberStatus::Suspected;
                 self.update_member(Member { status, ..member.clone() }, ctx);
             } else if member.status == RingMemberStatus::Suspected
-                && plan.map.replicas() > 1
-                && self.config.rebuild_after.is_some_and(|limit| silent > limit)
+                && cluster_map.ownership.replicas() > 1
+                && self.config.rebuild_after.is_some_and(|limit| since_heartbeat > limit)
             {
                 self.enqueue(TopologyTask::Replace(member.node));
             }
         }
-        if plan.phase == MigrationPhase::Draining {
+        if cluster_map.phase == MigrationPhase::Draining {
             // A node removed from the map is never suspected, so it must not block draining.
-            let silent = |node: &NodeId| self.is_silent(*node, ctx.now);
-            let unresponsive: Vec<NodeId> = self.waiting.iter().copied().filter(silent).collect();
+            let is_unresponsive = |node: &NodeId| self.is_unresponsive(*node, ctx.now);
+            let unresponsive: Vec<NodeId> =
+                self.pending_nodes.iter().copied().filter(is_unresponsive).collect();
             for node in unresponsive {
-                self.waiting.remove(&node);
+                self.pending_nodes.remove(&node);
             }
         }
-        let joining = match &plan.task {
-            Some(TopologyTask::Join(node, _)) if plan.phase == MigrationPhase::Streaming => {
+        let joining = match &cluster_map.task {
+            Some(TopologyTask::Join { node, .. })
+                if cluster_map.phase == MigrationPhase::Streaming =>
+            {
                 Some(*node)
             }
             _ => None,
         };
-        if let Some(node) = joining.filter(|node| self.is_silent(*node, ctx.now)) {
-            if let Some(task) = plan.task.clone() {
+        if let Some(node) = joining.filter(|node| self.is_unresponsive(*node, ctx.now)) {
+            if let Some(task) = cluster_map.task.clone() {
                 self.requeue(Some(task.clone()));
                 self.abort_task(ctx);
                 self.report_blocked(task, alloc::vec![node], ctx);
@@ -326,7 +337,7 @@ impl Controller {
         self.advance(ctx);
     }
 
-    fn is_silent(&self, node: NodeId, now: Time) -> bool {
+    fn is_unresponsive(&self, node: NodeId, now: Time) -> bool {
         self.liveness
             .get(&node)
             .is_none_or(|liveness| now.since(liveness.last_seen) > self.config.suspect_after)
@@ -345,14 +356,14 @@ impl Controller {
         let restarted = liveness.incarnation != 0 && liveness.incarnation != incarnation;
         (liveness.last_seen, liveness.incarnation, liveness.disk_id) =
             (ctx.now, incarnation, disk_id);
-        let plan = self.persistent.plan.clone();
-        let Some(member) = plan.map.member(node).cloned() else {
-            let next = plan.next.as_ref().and_then(|next| next.member(node));
+        let cluster_map = self.persistent.cluster_map.clone();
+        let Some(member) = cluster_map.ownership.member(node).cloned() else {
+            let next = cluster_map.next_ownership.as_ref().and_then(|next| next.member(node));
             if next.is_some_and(|member| {
                 member.incarnation != incarnation || member.disk_id != disk_id
             }) {
                 // The node restarted while joining, possibly with an empty disk.
-                self.requeue(plan.task.clone());
+                self.requeue(cluster_map.task.clone());
                 self.abort_task(ctx);
             }
             return;
@@ -374,34 +385,34 @@ impl Controller {
 
     /// Publishes a member's new status. A task that is still streaming is aborted and requeued.
     fn update_member(&mut self, mut member: Member, ctx: &mut ProcessContext<'_>) {
-        let plan = self.persistent.plan.clone();
-        let (node, before) = (member.node, plan.map.member(member.node));
-        let mut version_floor = plan.version_floor;
+        let cluster_map = self.persistent.cluster_map.clone();
+        let (node, before) = (member.node, cluster_map.ownership.member(member.node));
+        let mut version_floor = cluster_map.version_floor;
         if before.is_some_and(|before| before.disk_id != member.disk_id) {
             // A replaced or wiped disk lacks everything.
             member.synced_until = 0;
-        } else if plan.map.serves(node) {
+        } else if cluster_map.ownership.serves(node) {
             // Raise the floor so that every write the member misses has a version at or above it.
             version_floor = ctx.wall.0.max(version_floor + 1);
             member.synced_until = version_floor;
         }
         let mut next = ClusterMap {
-            epoch: plan.epoch + 1,
-            map: plan.map.updated(&member),
-            next: None,
+            epoch: cluster_map.epoch + 1,
+            ownership: cluster_map.ownership.updated(&member),
+            next_ownership: None,
             version_floor,
-            ..(*plan).clone()
+            ..(*cluster_map).clone()
         };
-        match plan.phase {
+        match cluster_map.phase {
             MigrationPhase::Streaming => {
-                self.requeue(plan.task.clone());
+                self.requeue(cluster_map.task.clone());
                 next.task = None;
                 next.phase = MigrationPhase::Idle;
-                self.waiting.clear();
+                self.pending_nodes.clear();
             }
             MigrationPhase::Draining => {
                 // The new map is already active, so stop waiting for this node.
-                self.waiting.remove(&node);
+                self.pending_nodes.remove(&node);
             }
             MigrationPhase::Idle | MigrationPhase::Settled => {
                 next.task = None;
@@ -412,28 +423,29 @@ impl Controller {
     }
 
     fn abort_task(&mut self, ctx: &mut ProcessContext<'_>) {
-        let plan = self.persistent.plan.clone();
-        self.waiting.clear();
-        let epoch = plan.epoch + 1;
+        let cluster_map = self.persistent.cluster_map.clone();
+        self.pending_nodes.clear();
+        let epoch = cluster_map.epoch + 1;
         let next = ClusterMap {
             epoch,
-            next: None,
+            next_ownership: None,
             task: None,
             phase: MigrationPhase::Idle,
-            ..(*plan).clone()
+            ..(*cluster_map).clone()
         };
         self.publish(next, ctx);
     }
 
-    fn publish(&mut self, plan: ClusterMap, ctx: &mut ProcessContext<'_>) {
-        let mut nodes = plan.all_nodes();
-        nodes.extend(self.persistent.plan.all_nodes());
+    fn publish(&mut self, cluster_map: ClusterMap, ctx: &mut ProcessContext<'_>) {
+        let mut nodes = cluster_map.all_nodes();
+        nodes.extend(self.persistent.cluster_map.all_nodes());
         nodes.sort();
         nodes.dedup();
-        (self.persistent.plan, self.none_behind) = (SharedClusterMap::new(plan), false);
+        (self.persistent.cluster_map, self.all_caught_up) =
+            (SharedClusterMap::new(cluster_map), false);
         ctx.persist(Write::ClusterMap(Rc::new(self.persistent.clone())));
         for node in nodes {
-            ctx.send(node, Message::ClusterMap(self.persistent.plan.clone()));
+            ctx.send(node, Message::ClusterMap(self.persistent.cluster_map.clone()));
         }
     }
 
@@ -442,33 +454,37 @@ impl Controller {
         from: NodeId,
         epoch: u32,
         phase: MigrationPhase,
-        _turn: &mut ProcessContext<'_>,
+        _ctx: &mut ProcessContext<'_>,
     ) {
-        if epoch == self.persistent.plan.epoch && phase == self.persistent.plan.phase {
-            self.waiting.remove(&from);
+        if epoch == self.persistent.cluster_map.epoch && phase == self.persistent.cluster_map.phase
+        {
+            self.pending_nodes.remove(&from);
         }
     }
 
     /// Moves to the next phase or task if possible.
     fn advance(&mut self, ctx: &mut ProcessContext<'_>) {
-        let plan = self.persistent.plan.clone();
-        match plan.phase {
-            MigrationPhase::Streaming if self.waiting.is_empty() => {
-                let map = plan.next.clone().unwrap_or_else(|| plan.map.clone());
-                self.waiting = self.responsive_nodes(&plan, ctx.now);
+        let cluster_map = self.persistent.cluster_map.clone();
+        match cluster_map.phase {
+            MigrationPhase::Streaming if self.pending_nodes.is_empty() => {
+                let ownership = cluster_map
+                    .next_ownership
+                    .clone()
+                    .unwrap_or_else(|| cluster_map.ownership.clone());
+                self.pending_nodes = self.responsive_nodes(&cluster_map, ctx.now);
                 self.publish(
                     ClusterMap {
-                        epoch: plan.epoch + 1,
-                        map,
-                        next: None,
+                        epoch: cluster_map.epoch + 1,
+                        ownership,
+                        next_ownership: None,
                         phase: MigrationPhase::Draining,
-                        ..(*plan).clone()
+                        ..(*cluster_map).clone()
                     },
                     ctx,
                 );
             }
-            MigrationPhase::Draining if self.waiting.is_empty() => {
-                if let Some(task) = &plan.task {
+            MigrationPhase::Draining if self.pending_nodes.is_empty() => {
+                if let Some(task) = &cluster_map.task {
                     if let TopologyTask::Leave(node) = task {
                         self.persistent.retired.insert(*node);
                     }
@@ -476,24 +492,30 @@ impl Controller {
                 }
                 self.publish(
                     ClusterMap {
-                        epoch: plan.epoch + 1,
+                        epoch: cluster_map.epoch + 1,
                         phase: MigrationPhase::Settled,
-                        ..(*plan).clone()
+                        ..(*cluster_map).clone()
                     },
                     ctx,
                 );
             }
-            MigrationPhase::Idle | MigrationPhase::Settled => self.start_next_task(&plan, ctx),
+            MigrationPhase::Idle | MigrationPhase::Settled => {
+                self.start_next_task(&cluster_map, ctx)
+            }
             MigrationPhase::Streaming | MigrationPhase::Draining => {}
         }
     }
 
-    fn responsive_nodes(&self, plan: &ClusterMap, now: Time) -> BTreeSet<NodeId> {
-        plan.all_nodes().into_iter().filter(|node| !self.is_silent(*node, now)).collect()
+    fn responsive_nodes(&self, cluster_map: &ClusterMap, now: Time) -> BTreeSet<NodeId> {
+        cluster_map
+            .all_nodes()
+            .into_iter()
+            .filter(|node| !self.is_unresponsive(*node, now))
+            .collect()
     }
 
     /// Members queued for replacement.
-    fn lost(&self) -> Vec<NodeId> {
+    fn lost_nodes(&self) -> Vec<NodeId> {
         let lost = |task: &TopologyTask| match task {
             TopologyTask::Replace(node) => Some(*node),
             _ => None,
@@ -516,65 +538,69 @@ impl Controller {
         }
     }
 
-    fn start_next_task(&mut self, plan: &SharedClusterMap, ctx: &mut ProcessContext<'_>) {
-        if self.none_behind && self.persistent.tasks.is_empty() {
+    fn start_next_task(&mut self, cluster_map: &SharedClusterMap, ctx: &mut ProcessContext<'_>) {
+        if self.all_caught_up && self.persistent.tasks.is_empty() {
             return;
         }
-        let recovery = readiness::plan_recovery(&plan.map, &self.lost());
-        self.none_behind = recovery.ready.is_empty() && recovery.waiting.is_empty();
+        let recovery = readiness::plan_recovery(&cluster_map.ownership, &self.lost_nodes());
+        self.all_caught_up = recovery.ready.is_empty() && recovery.waiting.is_empty();
         if !recovery.waiting.is_empty() {
             self.report_blocked(TopologyTask::Repair, recovery.blockers, ctx);
         }
         let (task, next) = if recovery.ready.is_empty() {
-            let Some(found) = self.next_task(plan, ctx) else { return };
+            let Some(found) = self.next_task(cluster_map, ctx) else { return };
             found
         } else {
-            let serve = |map: OwnershipMap, node: &NodeId| {
+            let mark_serving = |map: OwnershipMap, node: &NodeId| {
                 map.with_status(*node, RingMemberStatus::Serving)
             };
-            (TopologyTask::Repair, recovery.ready.iter().fold(plan.map.clone(), serve))
+            (
+                TopologyTask::Repair,
+                recovery.ready.iter().fold(cluster_map.ownership.clone(), mark_serving),
+            )
         };
         // Every serving node must report, even with nothing to stream. A timeout aborts the task.
-        let serve = |map: &OwnershipMap| -> Vec<NodeId> {
+        let serving_nodes = |map: &OwnershipMap| -> Vec<NodeId> {
             map.members()
                 .iter()
                 .map(|member| member.node)
                 .filter(|node| map.serves(*node))
                 .collect()
         };
-        self.waiting = serve(&plan.map).into_iter().chain(serve(&next)).collect();
-        let begun = ClusterMap {
-            epoch: plan.epoch + 1,
-            map: plan.map.clone(),
-            next: Some(next),
+        self.pending_nodes =
+            serving_nodes(&cluster_map.ownership).into_iter().chain(serving_nodes(&next)).collect();
+        let streaming_map = ClusterMap {
+            epoch: cluster_map.epoch + 1,
+            ownership: cluster_map.ownership.clone(),
+            next_ownership: Some(next),
             task: Some(task.clone()),
             phase: MigrationPhase::Streaming,
-            version_floor: plan.version_floor,
+            version_floor: cluster_map.version_floor,
         };
         self.blocked_tasks.retain(|(other, _)| *other != task);
         ctx.trace(RingEvent::TaskStarted(task));
-        self.publish(begun, ctx);
+        self.publish(streaming_map, ctx);
     }
 
     /// Dequeues the first unblocked task and returns it with its target map.
     fn next_task(
         &mut self,
-        plan: &ClusterMap,
+        cluster_map: &ClusterMap,
         ctx: &mut ProcessContext<'_>,
     ) -> Option<(TopologyTask, OwnershipMap)> {
         let mut index = 0;
         while let Some(task) = self.persistent.tasks.get(index).cloned() {
-            let silent =
-                matches!(&task, TopologyTask::Join(node, _) if !self.can_join(*node, ctx.now));
-            let blockers = if silent {
+            let joiner_unreachable =
+                matches!(&task, TopologyTask::Join { node, .. } if !self.can_join(*node, ctx.now));
+            let blockers = if joiner_unreachable {
                 task.node().into_iter().collect()
             } else {
-                let Some((next, lost)) = self.target_map(&task, &plan.map) else {
+                let Some((next, lost)) = self.target_map(&task, &cluster_map.ownership) else {
                     // The task is already done or no longer applies.
                     self.persistent.tasks.remove(index);
                     continue;
                 };
-                let blockers = readiness::blocking_nodes(&plan.map, &next, &lost);
+                let blockers = readiness::blocking_nodes(&cluster_map.ownership, &next, &lost);
                 if blockers.is_empty() && !next.members().is_empty() {
                     self.persistent.tasks.remove(index);
                     return Some((task, next.with_sync_points_reset()));
@@ -588,8 +614,9 @@ impl Controller {
     }
 
     fn can_join(&self, node: NodeId, now: Time) -> bool {
-        let known = self.liveness.get(&node).is_some_and(|liveness| liveness.name.is_some());
-        known && !self.is_silent(node, now)
+        let has_registered =
+            self.liveness.get(&node).is_some_and(|liveness| liveness.name.is_some());
+        has_registered && !self.is_unresponsive(node, now)
     }
 
     /// The map after `task` and the nodes that it declares lost; `None` if it does not apply.
@@ -599,13 +626,13 @@ impl Controller {
         map: &OwnershipMap,
     ) -> Option<(OwnershipMap, Vec<NodeId>)> {
         let next = match task {
-            TopologyTask::Join(node, weight) => {
-                let NodeLiveness { incarnation, disk_id, name, site, .. } =
+            TopologyTask::Join { node, weight } => {
+                let NodeLiveness { incarnation, disk_id, name, failure_domain, .. } =
                     self.liveness.get(node)?.clone();
-                let founding = Member::founding(*node, name?, *weight, site);
-                map.with_member(Member { incarnation, disk_id, ..founding })
+                let member = Member::new(*node, name?, *weight, failure_domain);
+                map.with_member(Member { incarnation, disk_id, ..member })
             }
-            TopologyTask::Weight(node, weight) => {
+            TopologyTask::Weight { node, weight } => {
                 map.with_member(Member { weight: *weight, ..map.member(*node)?.clone() })
             }
             TopologyTask::Leave(node) => {
@@ -618,7 +645,7 @@ impl Controller {
                     return Some((next, target));
                 }
                 // Some keys may be owned only by lost nodes, so remove these together.
-                let lost = self.lost();
+                let lost = self.lost_nodes();
                 return Some((
                     lost.iter().fold(map.clone(), |map, node| map.without_member(*node)),
                     lost,

@@ -25,29 +25,37 @@ pub fn message(message: &Message, nodes: &NodeTable) -> String {
             Some(item) => format!("{kind} {} = {}", item.key.text(), item.value.format()),
             None => format!("{kind} null"),
         },
-        Message::Rejected { plan, .. } => format!("{kind}, current epoch {}", plan.epoch),
-        Message::ClusterMap(plan) => match &plan.task {
+        Message::Rejected { cluster_map, .. } => {
+            format!("{kind}, current epoch {}", cluster_map.epoch)
+        }
+        Message::ClusterMap(cluster_map) => match &cluster_map.task {
             Some(task) => {
                 format!(
                     "map epoch {}: {} ({})",
-                    plan.epoch,
+                    cluster_map.epoch,
                     task_text(task, nodes),
-                    phase_text(plan.phase)
+                    phase_text(cluster_map.phase)
                 )
             }
-            None => format!("map epoch {}", plan.epoch),
+            None => format!("map epoch {}", cluster_map.epoch),
         },
-        Message::Batch { batch, number, .. } => {
-            format!("batch {number}: {}", pluralize(batch.items.len(), "key"))
+        Message::Batch { batch, request_id, .. } => {
+            format!("batch {request_id}: {}", pluralize(batch.items.len(), "key"))
         }
-        Message::BatchAck { number, .. } => format!("ack batch {number}"),
+        Message::BatchAck { request_id, .. } => format!("ack batch {request_id}"),
         Message::RequestTask(task) => format!("request task: {}", task_text(task, nodes)),
         Message::HeartbeatAck { epoch, .. } => format!("{kind}, epoch {epoch}"),
         Message::Heartbeat { epoch } => format!("{kind}, epoch {epoch}"),
-        Message::Streamed { epoch } | Message::Drained { epoch } => format!("{kind}, epoch {epoch}"),
+        Message::Streamed { epoch } | Message::Drained { epoch } => {
+            format!("{kind}, epoch {epoch}")
+        }
         Message::Offer { keys, .. } => format!("offer of {}", pluralize(keys.len(), "key")),
-        Message::OfferReply { missing, .. } if missing.is_empty() => String::from("no offered keys missing"),
-        Message::OfferReply { missing, .. } => format!("{} of the offered keys missing", missing.len()),
+        Message::OfferReply { missing, .. } if missing.is_empty() => {
+            String::from("no offered keys missing")
+        }
+        Message::OfferReply { missing, .. } => {
+            format!("{} of the offered keys missing", missing.len())
+        }
         Message::ReplicateAck { .. } | Message::Hello(_) | Message::GetClusterMap => {
             String::from(kind)
         }
@@ -66,9 +74,9 @@ fn phase_text(phase: MigrationPhase) -> &'static str {
 #[must_use]
 pub fn task_text(task: &TopologyTask, nodes: &NodeTable) -> String {
     match task {
-        TopologyTask::Join(node, _) => format!("{} joins", nodes.name(*node)),
+        TopologyTask::Join { node, .. } => format!("{} joins", nodes.name(*node)),
         TopologyTask::Leave(node) => format!("{} leaves", nodes.name(*node)),
-        TopologyTask::Weight(node, weight) => {
+        TopologyTask::Weight { node, weight } => {
             format!("{} is reweighted to {}.{:02}", nodes.name(*node), weight / 100, weight % 100)
         }
         TopologyTask::Replace(node) => format!("{} is replaced", nodes.name(*node)),
@@ -79,9 +87,9 @@ pub fn task_text(task: &TopologyTask, nodes: &NodeTable) -> String {
 
 fn edit_text(edit: &TableEdit, nodes: &NodeTable) -> String {
     match edit {
-        TableEdit::Split(at) => format!("split at {at}"),
-        TableEdit::Merge(at) => format!("merge at {at}"),
-        TableEdit::Assign(key, node) => format!("move {key} to {}", nodes.name(*node)),
+        TableEdit::Split(key) => format!("split at {key}"),
+        TableEdit::Merge(key) => format!("merge at {key}"),
+        TableEdit::Assign { key, node } => format!("move {key} to {}", nodes.name(*node)),
     }
 }
 
@@ -100,7 +108,7 @@ pub fn timer(timer: Timer) -> &'static str {
 pub fn request(request: &Request) -> String {
     match request {
         Request::Get(key) => format!("get {}", key.text()),
-        Request::Scan(from, count) => format!("scan {} {count}", from.text()),
+        Request::Scan { from, count } => format!("scan {} {count}", from.text()),
         Request::Put(key, value) => format!("put {} {}", key.text(), value.format()),
         Request::SetWorkload(Some(_)) => String::from("start workload"),
         Request::SetWorkload(None) => String::from("stop workload"),
@@ -108,9 +116,9 @@ pub fn request(request: &Request) -> String {
         Request::Change(_) => String::from("queue topology change"),
         Request::Leave => String::from("leave"),
         Request::Weight(weight) => format!("set weight to {}.{:02}", weight / 100, weight % 100),
-        Request::Edit(TableEdit::Split(at)) => format!("split at {at}"),
-        Request::Edit(TableEdit::Merge(at)) => format!("merge at {at}"),
-        Request::Edit(TableEdit::Assign(key, _)) => format!("move {key}"),
+        Request::Edit(TableEdit::Split(key)) => format!("split at {key}"),
+        Request::Edit(TableEdit::Merge(key)) => format!("merge at {key}"),
+        Request::Edit(TableEdit::Assign { key, .. }) => format!("move {key}"),
     }
 }
 
@@ -150,10 +158,12 @@ pub fn event(event: &RingEvent, nodes: &NodeTable) -> EventDescription {
         }
         RingEvent::TaskCompleted(task) => {
             let text = match task {
-                TopologyTask::Join(node, _) => format!("{} has joined", name(*node)),
+                TopologyTask::Join { node, .. } => format!("{} has joined", name(*node)),
                 TopologyTask::Leave(node) => format!("{} has left", name(*node)),
-                TopologyTask::Weight(node, _) => format!("{} has its new weight", name(*node)),
-                TopologyTask::Replace(node) => format!("the replicas of {} are rebuilt", name(*node)),
+                TopologyTask::Weight { node, .. } => format!("{} has its new weight", name(*node)),
+                TopologyTask::Replace(node) => {
+                    format!("the replicas of {} are rebuilt", name(*node))
+                }
                 TopologyTask::Repair => String::from("recovered nodes have caught up"),
                 TopologyTask::Edit(edit) => format!("done: {}", edit_text(edit, nodes)),
             };
@@ -176,27 +186,27 @@ pub fn event(event: &RingEvent, nodes: &NodeTable) -> EventDescription {
 pub fn trigger(event: &RingEvent, node: NodeId) -> Option<(&'static str, NodeId)> {
     Some(match event {
         RingEvent::TaskCompleted(task) => match task {
-            TopologyTask::Join(node, _) => ("joined", *node),
+            TopologyTask::Join { node, .. } => ("joined", *node),
             TopologyTask::Leave(node) => ("left", *node),
-            TopologyTask::Weight(node, _) => ("weighted", *node),
+            TopologyTask::Weight { node, .. } => ("weighted", *node),
             TopologyTask::Replace(node) => ("replaced", *node),
             TopologyTask::Repair => ("repaired", node),
             TopologyTask::Edit(_) => ("edited", node),
         },
-        RingEvent::TaskStarted(TopologyTask::Join(node, _)) => ("joining", *node),
+        RingEvent::TaskStarted(TopologyTask::Join { node, .. }) => ("joining", *node),
         RingEvent::TaskStarted(TopologyTask::Leave(node)) => ("leaving", *node),
         RingEvent::Streaming { .. } => ("streaming", node),
         RingEvent::Suspected(node) => ("suspected", *node),
         RingEvent::Recovered(node) => ("reachable", *node),
         RingEvent::TaskBlocked { task, .. } => match &**task {
-            TopologyTask::Join(node, _)
+            TopologyTask::Join { node, .. }
             | TopologyTask::Leave(node)
-            | TopologyTask::Weight(node, _) => ("deferred", *node),
+            | TopologyTask::Weight { node, .. } => ("deferred", *node),
             TopologyTask::Replace(node) => ("deferred", *node),
             TopologyTask::Repair | TopologyTask::Edit(_) => ("deferred", node),
         },
         RingEvent::TaskStarted(
-            TopologyTask::Weight(..)
+            TopologyTask::Weight { .. }
             | TopologyTask::Replace(_)
             | TopologyTask::Repair
             | TopologyTask::Edit(_),
@@ -211,12 +221,12 @@ pub fn trigger(event: &RingEvent, node: NodeId) -> Option<(&'static str, NodeId)
 pub fn marker(event: &RingEvent) -> TimelineMarker {
     match event {
         RingEvent::TaskCompleted(_)
-        | RingEvent::TaskStarted(TopologyTask::Join(..) | TopologyTask::Leave(_))
+        | RingEvent::TaskStarted(TopologyTask::Join { .. } | TopologyTask::Leave(_))
         | RingEvent::Suspected(_)
         | RingEvent::Recovered(_)
         | RingEvent::TaskBlocked { .. } => TimelineMarker::Plain,
         RingEvent::TaskStarted(
-            TopologyTask::Weight(..)
+            TopologyTask::Weight { .. }
             | TopologyTask::Replace(_)
             | TopologyTask::Repair
             | TopologyTask::Edit(_),

@@ -20,8 +20,9 @@ impl Monitor<Process> for DiskFaultMonitor {
         cluster: &ClusterView<'_, Process>,
         common: &mut CommonMetrics,
     ) -> MonitorResult {
-        let Observation::Fault(Fault::Unsynced { .. } | Fault::Torn { .. } | Fault::Corrupted) =
-            observation
+        let Observation::Fault(
+            Fault::UnsyncedWritesLost { .. } | Fault::WritesTorn { .. } | Fault::Corrupted,
+        ) = observation
         else {
             return MonitorResult::default();
         };

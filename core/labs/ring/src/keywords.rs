@@ -68,7 +68,10 @@ pub const METRICS: &[KeywordDoc] = &[
     ("moved-keys", "keys moved by topology changes"),
     ("moved-bytes", "bytes moved by topology changes and repairs"),
     ("copied", "key replicas streamed, counting every transfer"),
-    ("balance", "max/mean load: keys on the fullest node divided by the mean over all serving nodes"),
+    (
+        "balance",
+        "max/mean load: keys on the fullest node divided by the mean over all serving nodes",
+    ),
     ("load-cv", "standard deviation of keys per node divided by the mean"),
     ("edits", "partition splits, merges and moves"),
     ("bytes", "bytes stored on nodes"),

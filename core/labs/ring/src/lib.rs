@@ -23,7 +23,7 @@ pub mod bugs;
 pub mod build;
 pub mod controller;
 pub mod display;
-pub mod fact;
+pub mod inspect;
 pub mod invariants;
 pub mod keywords;
 pub mod machine;
@@ -61,8 +61,8 @@ impl Lab for Process {
     const INFO: &LabInfo = &build::INFO;
     const BUGS: &[(bugs::Bug, &str, &str)] = bugs::BUGS;
     const FORMAT: Formatters<Self> = Formatters {
-        state: fact::state_rows,
-        disk: fact::disk_summary,
+        state: inspect::state_rows,
+        disk: inspect::disk_summary,
         message: display::message,
         message_kind: Message::kind,
         message_class: Message::class,

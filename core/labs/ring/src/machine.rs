@@ -37,7 +37,7 @@ pub struct Disk {
     /// Chosen at random on formatting; 0 if unformatted, `INITIAL_DISK_ID` for an initial member.
     pub id: u64,
     /// Whether a node has booted from this disk.
-    pub used: bool,
+    pub has_booted: bool,
     /// Whether a record fails its checksum.
     pub corrupted: bool,
 }
@@ -95,7 +95,7 @@ impl Machine for Process {
         match write {
             Write::Format(id) => {
                 durable.disk.id = id;
-                (durable.disk.used, durable.disk.corrupted) = (true, false);
+                (durable.disk.has_booted, durable.disk.corrupted) = (true, false);
             }
             Write::Item(item) => durable.disk.put_if_newer(&item),
             Write::Batch(batch) => {

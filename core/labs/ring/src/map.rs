@@ -27,7 +27,7 @@ pub struct Member {
     pub name: Rc<str>,
     /// In hundredths.
     pub weight: u32,
-    pub site: FailureDomain,
+    pub failure_domain: FailureDomain,
     pub status: RingMemberStatus,
     /// The incarnation to which `status` applies, so that a restarted node ignores it; 0 for an
     /// initial member's first boot.
@@ -42,13 +42,13 @@ pub struct Member {
 impl Member {
     /// A serving member with its initial disk.
     #[must_use]
-    pub fn founding(node: NodeId, name: Rc<str>, weight: u32, site: FailureDomain) -> Self {
+    pub fn new(node: NodeId, name: Rc<str>, weight: u32, failure_domain: FailureDomain) -> Self {
         let status = RingMemberStatus::Serving;
         Self {
             node,
             name,
             weight,
-            site,
+            failure_domain,
             status,
             incarnation: 0,
             disk_id: super::machine::INITIAL_DISK_ID,
@@ -74,7 +74,7 @@ pub struct OwnershipMap {
     members: Vec<Member>,
     placement: Rc<PlacementMap>,
     /// Hash of the change history, since placement can depend on join order.
-    lineage: u64,
+    history_hash: u64,
     /// Whether any member has an explicit rack or region.
     rack_aware: bool,
 }
@@ -94,13 +94,21 @@ impl OwnershipMap {
         members.sort_by_key(|it| it.node);
         let nodes: Vec<NodeSpec<'_>> = members.iter().map(placement_node).collect();
         let placement = Rc::new(PlacementMap::with_nodes(strategy, &nodes));
-        let rack_aware = members.iter().any(|member| member.site != FailureDomain::default());
-        Self { strategy: strategy.clone(), replicas, members, placement, lineage: 0, rack_aware }
+        let rack_aware =
+            members.iter().any(|member| member.failure_domain != FailureDomain::default());
+        Self {
+            strategy: strategy.clone(),
+            replicas,
+            members,
+            placement,
+            history_hash: 0,
+            rack_aware,
+        }
     }
 
     /// Fits a data-dependent strategy to the initial keys.
     #[must_use]
-    pub fn trained_on<'k>(mut self, keys: impl ExactSizeIterator<Item = &'k [u8]>) -> Self {
+    pub fn fitted_to_keys<'k>(mut self, keys: impl ExactSizeIterator<Item = &'k [u8]>) -> Self {
         if self.placement.needs_key_sample() {
             Rc::make_mut(&mut self.placement).fit_to_keys(keys);
         }
@@ -140,19 +148,19 @@ impl OwnershipMap {
     #[must_use]
     pub fn with_member(&self, member: Member) -> Self {
         let mut map = self.clone();
-        map.lineage = StableHasher::of(&(self.lineage, "with", &member));
+        map.history_hash = StableHasher::of(&(self.history_hash, "with", &member));
         Rc::make_mut(&mut map.placement).join(&placement_node(&member));
-        map.rack_aware |= member.site != FailureDomain::default();
+        map.rack_aware |= member.failure_domain != FailureDomain::default();
         map.members.retain(|other| other.node != member.node);
-        let at = map.members.partition_point(|other| other.node < member.node);
-        map.members.insert(at, member);
+        let index = map.members.partition_point(|other| other.node < member.node);
+        map.members.insert(index, member);
         map
     }
 
     #[must_use]
     pub fn without_member(&self, node: NodeId) -> Self {
         let mut map = self.clone();
-        map.lineage = StableHasher::of(&(self.lineage, "without", node));
+        map.history_hash = StableHasher::of(&(self.history_hash, "without", node));
         Rc::make_mut(&mut map.placement).leave(node);
         map.members.retain(|other| other.node != node);
         map
@@ -162,21 +170,23 @@ impl OwnershipMap {
     #[must_use]
     pub fn edited(&self, edit: &TableEdit) -> Option<Self> {
         let mut map = self.clone();
-        map.lineage = StableHasher::of(&(self.lineage, "edited", edit));
+        map.history_hash = StableHasher::of(&(self.history_hash, "edited", edit));
         let placement = Rc::make_mut(&mut map.placement);
         let applied = match (edit, &mut *placement) {
-            (TableEdit::Split(at), PlacementMap::Range(range)) => {
-                let applied = range.split(at.as_bytes());
+            (TableEdit::Split(key), PlacementMap::Range(range)) => {
+                let applied = range.split(key.as_bytes());
                 // Assign the new range to the node with the fewest ranges.
                 if let Some(node) = range.least_loaded().filter(|_| applied) {
-                    range.assign(at.as_bytes(), node);
+                    range.assign(key.as_bytes(), node);
                 }
                 applied
             }
-            (TableEdit::Merge(at), PlacementMap::Range(range)) => range.merge(at.as_bytes()),
-            (TableEdit::Assign(key, node), placement) => {
-                let known = self.member(*node).is_some();
-                known && placement.assign(key.as_bytes(), *node) && *placement != *self.placement
+            (TableEdit::Merge(key), PlacementMap::Range(range)) => range.merge(key.as_bytes()),
+            (TableEdit::Assign { key, node }, placement) => {
+                let is_member = self.member(*node).is_some();
+                is_member
+                    && placement.assign(key.as_bytes(), *node)
+                    && *placement != *self.placement
             }
             (TableEdit::Split(_) | TableEdit::Merge(_), _) => false,
         };
@@ -209,8 +219,8 @@ impl OwnershipMap {
     pub fn member(&self, node: NodeId) -> Option<&Member> {
         // Fast path: node IDs are usually contiguous.
         let first = self.members.first()?.node.index();
-        let likely = self.members.get(node.index().wrapping_sub(first));
-        likely.into_iter().chain(self.members.iter()).find(|member| member.node == node)
+        let guess = self.members.get(node.index().wrapping_sub(first));
+        guess.into_iter().chain(self.members.iter()).find(|member| member.node == node)
     }
 
     #[must_use]
@@ -237,7 +247,7 @@ impl OwnershipMap {
                 placement_key(key),
                 self.replicas,
                 nodes,
-                |node| self.member(node).map(|member| member.site).unwrap_or_default(),
+                |node| self.member(node).map(|member| member.failure_domain).unwrap_or_default(),
             );
         }
         self.placement.owners(placement_key(key), self.replicas)
@@ -274,8 +284,8 @@ impl OwnershipMap {
 
     /// The node's share of the key space as primary, in millionths.
     #[must_use]
-    pub fn share(&self, node: NodeId) -> u32 {
-        self.placement.share(node)
+    pub fn share_ppm(&self, node: NodeId) -> u32 {
+        self.placement.share_ppm(node)
     }
 
     /// Ring tokens by position; empty for strategies without a ring.
@@ -303,7 +313,7 @@ impl OwnershipMap {
 
 impl Hash for OwnershipMap {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        (&*self.strategy, self.replicas as u64, &self.members, self.lineage).hash(state);
+        (&*self.strategy, self.replicas as u64, &self.members, self.history_hash).hash(state);
     }
 }
 
@@ -315,21 +325,27 @@ pub enum TableEdit {
     /// Merges the range starting at this key into its predecessor.
     Merge(Rc<str>),
     /// Moves the partition containing this key to a node.
-    Assign(Rc<str>, NodeId),
+    Assign { key: Rc<str>, node: NodeId },
 }
 
 tagged!(TableEdit {
     0 Split(key),
     1 Merge(key),
-    2 Assign(key, node),
+    2 Assign { key, node },
 });
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum TopologyTask {
     /// Adds a node with a weight in hundredths.
-    Join(NodeId, u32),
+    Join {
+        node: NodeId,
+        weight: u32,
+    },
     Leave(NodeId),
-    Weight(NodeId, u32),
+    Weight {
+        node: NodeId,
+        weight: u32,
+    },
     /// Removes a failed node and re-replicates its data.
     Replace(NodeId),
     /// Brings returning members up to date.
@@ -338,9 +354,9 @@ pub enum TopologyTask {
 }
 
 tagged!(TopologyTask {
-    0 Join(node, weight),
+    0 Join { node, weight },
     1 Leave(node),
-    2 Weight(node, weight),
+    2 Weight { node, weight },
     3 Replace(node),
     4 Repair,
     5 Edit(edit),
@@ -350,9 +366,9 @@ impl TopologyTask {
     #[must_use]
     pub fn node(&self) -> Option<NodeId> {
         match self {
-            Self::Join(node, _)
+            Self::Join { node, .. }
             | Self::Leave(node)
-            | Self::Weight(node, _)
+            | Self::Weight { node, .. }
             | Self::Replace(node) => Some(*node),
             Self::Repair | Self::Edit(_) => None,
         }
@@ -379,9 +395,9 @@ pub type SharedClusterMap = Prehashed<ClusterMap>;
 pub struct ClusterMap {
     /// A greater epoch supersedes a lesser one.
     pub epoch: u32,
-    pub map: OwnershipMap,
+    pub ownership: OwnershipMap,
     /// The target map during `Streaming`.
-    pub next: Option<OwnershipMap>,
+    pub next_ownership: Option<OwnershipMap>,
     pub task: Option<TopologyTask>,
     pub phase: MigrationPhase,
     /// Lower bound on the timestamps of versions written under this map, regardless of the writer's
@@ -393,11 +409,11 @@ impl ClusterMap {
     /// The map at epoch 0.
     #[must_use]
     pub fn empty(strategy: &Rc<Strategy>, replicas: usize) -> Self {
-        let map = OwnershipMap::new(strategy, replicas, Vec::new());
+        let ownership = OwnershipMap::new(strategy, replicas, Vec::new());
         Self {
             epoch: 0,
-            map,
-            next: None,
+            ownership,
+            next_ownership: None,
             task: None,
             phase: MigrationPhase::Idle,
             version_floor: 0,
@@ -408,8 +424,8 @@ impl ClusterMap {
     #[must_use]
     pub fn stream_targets(&self, key: &Key) -> Owners {
         let mut targets = Owners::NONE;
-        if let Some(next) = &self.next {
-            let serving = self.map.serving_owners(key);
+        if let Some(next) = &self.next_ownership {
+            let serving = self.ownership.serving_owners(key);
             for &node in next.serving_owners(key).as_slice() {
                 if !serving.contains(node) {
                     targets.add(node);
@@ -422,11 +438,13 @@ impl ClusterMap {
     /// Members of both maps, plus the node that is joining or being removed.
     #[must_use]
     pub fn all_nodes(&self) -> Vec<NodeId> {
-        let next = self.next.iter().flat_map(OwnershipMap::members);
+        let next = self.next_ownership.iter().flat_map(OwnershipMap::members);
         let mut nodes: Vec<NodeId> =
-            self.map.members().iter().chain(next).map(|member| member.node).collect();
+            self.ownership.members().iter().chain(next).map(|member| member.node).collect();
         if let Some(
-            TopologyTask::Leave(node) | TopologyTask::Replace(node) | TopologyTask::Join(node, _),
+            TopologyTask::Leave(node)
+            | TopologyTask::Replace(node)
+            | TopologyTask::Join { node, .. },
         ) = &self.task
         {
             nodes.push(*node);
@@ -439,6 +457,6 @@ impl ClusterMap {
     /// Simulated wire size.
     #[must_use]
     pub fn bytes(&self) -> u64 {
-        16 + self.map.bytes() + self.next.as_ref().map_or(0, OwnershipMap::bytes)
+        16 + self.ownership.bytes() + self.next_ownership.as_ref().map_or(0, OwnershipMap::bytes)
     }
 }

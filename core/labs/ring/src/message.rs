@@ -23,7 +23,7 @@ pub struct Hello {
     pub name: Rc<str>,
     /// In hundredths.
     pub weight: u32,
-    pub site: FailureDomain,
+    pub failure_domain: FailureDomain,
     /// Random ID chosen at startup.
     pub incarnation: u64,
     /// True only on an initial member's first boot.
@@ -51,27 +51,27 @@ pub enum Message {
     /// The request was misrouted or stale; carries the rejecting node's map.
     Rejected {
         op: u32,
-        plan: SharedClusterMap,
+        cluster_map: SharedClusterMap,
     },
     /// Coordinating owner to the other owners.
     Replicate {
-        token: u32,
+        request_id: u32,
         epoch: u32,
         item: Rc<Item>,
     },
     /// The item is durable.
     ReplicateAck {
-        token: u32,
+        request_id: u32,
     },
     /// Bulk transfer to a new or lagging owner.
     Batch {
-        number: u32,
+        request_id: u32,
         epoch: u32,
         batch: Rc<Batch>,
     },
     /// The batch is durable.
     BatchAck {
-        number: u32,
+        request_id: u32,
         epoch: u32,
     },
     /// Storage node to controller. Boxed to keep `Message` small.
@@ -102,13 +102,13 @@ pub enum Message {
     },
     /// Asks an owner whether it has at least these versions, before the sender drops them.
     Offer {
-        number: u32,
+        request_id: u32,
         epoch: u32,
         keys: Rc<Vec<(Key, Version)>>,
     },
     /// All offered versions are durable, except `missing`.
     OfferReply {
-        number: u32,
+        request_id: u32,
         /// Indices into the offer's keys.
         missing: Rc<[u32]>,
     },
@@ -130,21 +130,21 @@ tagged!(Message {
     0 Get { op, key },
     1 Put { op, item },
     2 Response { op, found },
-    3 Rejected { op, plan },
-    4 Replicate { token, epoch, item },
-    5 ReplicateAck { token },
-    6 Batch { number, epoch, batch },
-    7 BatchAck { number, epoch },
-    8 Hello(a),
-    9 RequestTask(a),
+    3 Rejected { op, cluster_map },
+    4 Replicate { request_id, epoch, item },
+    5 ReplicateAck { request_id },
+    6 Batch { request_id, epoch, batch },
+    7 BatchAck { request_id, epoch },
+    8 Hello(payload),
+    9 RequestTask(payload),
     10 Heartbeat { epoch },
     11 HeartbeatAck { epoch, incarnation, first_boot, disk_id },
-    12 ClusterMap(a),
+    12 ClusterMap(payload),
     13 GetClusterMap,
     14 Streamed { epoch },
     15 Drained { epoch },
-    22 Offer { number, epoch, keys },
-    23 OfferReply { number, missing },
+    22 Offer { request_id, epoch, keys },
+    23 OfferReply { request_id, missing },
     24 Scan { op, epoch, from, count },
     25 ScanReply { op, epoch, rows },
 });
@@ -165,7 +165,9 @@ impl Message {
                 Self::ScanReply { rows, .. } => rows.bytes(),
                 Self::Put { item, .. } | Self::Replicate { item, .. } => item.bytes(),
                 Self::Response { found, .. } => found.as_ref().map_or(0, |item| item.bytes()),
-                Self::Rejected { plan, .. } | Self::ClusterMap(plan) => plan.bytes(),
+                Self::Rejected { cluster_map, .. } | Self::ClusterMap(cluster_map) => {
+                    cluster_map.bytes()
+                }
                 Self::Batch { batch, .. } => batch.bytes(),
                 Self::Offer { keys, .. } => {
                     keys.iter().map(|(key, _)| 8 + key.text().len() as u64).sum()
@@ -276,7 +278,7 @@ tagged!(Timer {
     1 Hello,
     2 Retransmit,
     3 NextOp,
-    4 Timeout(a),
+    4 Timeout(payload),
 });
 
 /// External requests.
@@ -297,18 +299,18 @@ pub enum Request {
     /// To the controller, on behalf of a node that cannot request the change itself.
     Change(TopologyTask),
     /// To a client: read up to `count` keys, starting at `from`.
-    Scan(Key, u16),
+    Scan { from: Key, count: u16 },
 }
 
 tagged!(Request {
-    0 Get(a),
+    0 Get(payload),
     1 Put(a, b),
-    2 SetWorkload(a),
+    2 SetWorkload(payload),
     3 Leave,
-    4 Weight(a),
-    5 Edit(a),
-    6 Change(a),
-    7 Scan(from, count),
+    4 Weight(payload),
+    5 Edit(payload),
+    6 Change(payload),
+    7 Scan { from, count },
 });
 
 /// Trace events that feed the metrics and the UI.
@@ -340,15 +342,15 @@ pub enum RingEvent {
 }
 
 tagged!(RingEvent {
-    5 Stored(a),
-    6 BatchStored(a),
+    5 Stored(payload),
+    6 BatchStored(payload),
     7 Streaming { to, keys, bytes },
-    8 Dropped(a),
-    9 TaskStarted(a),
+    8 Dropped(payload),
+    9 TaskStarted(payload),
     10 TaskBlocked { task, blockers },
-    11 TaskCompleted(a),
-    12 Suspected(a),
-    13 Recovered(a),
+    11 TaskCompleted(payload),
+    12 Suspected(payload),
+    13 Recovered(payload),
 });
 
 #[derive(Clone, Debug)]
@@ -370,7 +372,7 @@ impl Write {
             Self::Item(item) => item.bytes(),
             Self::Batch(batch) => batch.bytes(),
             Self::Drop(keys) => 8 * keys.len() as u64,
-            Self::ClusterMap(persistent) => persistent.plan.bytes(),
+            Self::ClusterMap(persistent) => persistent.cluster_map.bytes(),
         }
     }
 }

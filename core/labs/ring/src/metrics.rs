@@ -50,7 +50,7 @@ impl MetricsCollector for RingMetrics {
                 }
             }
             RingEvent::TaskStarted(task) => {
-                if let TopologyTask::Join(node, _) = task {
+                if let TopologyTask::Join { node, .. } = task {
                     common.membership.insert(*node, false);
                 }
                 if *task != TopologyTask::Repair {
@@ -61,7 +61,7 @@ impl MetricsCollector for RingMetrics {
             RingEvent::TaskCompleted(task) => {
                 common.last_rebalance_seq = Some(seq);
                 match task {
-                    TopologyTask::Join(node, _) => {
+                    TopologyTask::Join { node, .. } => {
                         self.joins += 1;
                         common.membership.insert(*node, true);
                     }
@@ -73,7 +73,7 @@ impl MetricsCollector for RingMetrics {
                         common.membership.insert(*node, false);
                     }
                     TopologyTask::Edit(_) => self.edits += 1,
-                    TopologyTask::Weight(..) | TopologyTask::Repair => {}
+                    TopologyTask::Weight { .. } | TopologyTask::Repair => {}
                 }
             }
             RingEvent::Streaming { .. }

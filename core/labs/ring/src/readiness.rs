@@ -24,7 +24,7 @@ pub(super) struct RecoveryPlan {
 
 #[must_use]
 pub(super) fn plan_recovery(map: &OwnershipMap, lost: &[NodeId]) -> RecoveryPlan {
-    let copies = map.effective_replicas();
+    let replicas = map.effective_replicas();
     let not_serving =
         || map.members().iter().filter(|member| member.status != RingMemberStatus::Serving);
     // A suspected member that may be the last owner of some key to have served.
@@ -34,8 +34,8 @@ pub(super) fn plan_recovery(map: &OwnershipMap, lost: &[NodeId]) -> RecoveryPlan
         down.status == RingMemberStatus::Suspected
             && down.synced_until > 0
             && !lost.contains(&down.node)
-            && copies > 1
-            && no_fresher_count >= copies
+            && replicas > 1
+            && no_fresher_count >= replicas
     };
     let mut recovery = RecoveryPlan::default();
     for member in not_serving().filter(|member| member.status == RingMemberStatus::CatchingUp) {
@@ -74,8 +74,9 @@ pub(super) fn blocking_nodes(
     let down: Vec<NodeId> = before.iter().copied().filter(|node| !lost.contains(node)).collect();
     let after = not_serving(next).iter().filter(|node| !lost.contains(node)).count();
     // Lost nodes count in `before`: their keys may survive only on a node that is down.
-    let enough = before.len() < map.effective_replicas() && after < next.effective_replicas();
-    if down.is_empty() || enough { Vec::new() } else { down }
+    let every_key_has_serving_owner =
+        before.len() < map.effective_replicas() && after < next.effective_replicas();
+    if down.is_empty() || every_key_has_serving_owner { Vec::new() } else { down }
 }
 
 #[cfg(test)]
@@ -89,14 +90,14 @@ mod tests {
     use shardlab_placement::failure_domain::FailureDomain;
 
     /// Builds n1, n2, ... from pairs of status and `synced_until`.
-    fn map(copies: usize, members: &[(RingMemberStatus, u64)]) -> OwnershipMap {
+    fn map(replicas: usize, members: &[(RingMemberStatus, u64)]) -> OwnershipMap {
         let member = |(number, (status, synced_until)): (u32, &(RingMemberStatus, u64))| {
             let name = format!("n{number}").as_str().into();
-            let founding = Member::founding(NodeId(number), name, 100, FailureDomain::default());
-            Member { status: *status, synced_until: *synced_until, ..founding }
+            let member = Member::new(NodeId(number), name, 100, FailureDomain::default());
+            Member { status: *status, synced_until: *synced_until, ..member }
         };
         let members = (1..).zip(members).map(member).collect();
-        OwnershipMap::new(&Rc::new(Strategy::ring(16)), copies, members)
+        OwnershipMap::new(&Rc::new(Strategy::ring(16)), replicas, members)
     }
 
     fn nodes(numbers: &[u32]) -> Vec<NodeId> {
@@ -105,8 +106,8 @@ mod tests {
 
     #[test]
     fn any_outage_blocks_change_with_one_replica() {
-        let all = map(1, &[(Serving, 0), (Serving, 0), (Serving, 0)]);
-        assert_eq!(blocking_nodes(&all, &all.without_member(NodeId(3)), &[]), []);
+        let all_serving = map(1, &[(Serving, 0), (Serving, 0), (Serving, 0)]);
+        assert_eq!(blocking_nodes(&all_serving, &all_serving.without_member(NodeId(3)), &[]), []);
         let down = map(1, &[(Suspected, 5), (Serving, 0), (Serving, 0)]);
         assert_eq!(blocking_nodes(&down, &down.without_member(NodeId(3)), &[]), nodes(&[1]));
         // A suspected node cannot leave, but it can be declared lost.
@@ -116,37 +117,46 @@ mod tests {
 
     #[test]
     fn two_replicas_tolerate_one_outage() {
-        let one = map(2, &[(Suspected, 5), (Serving, 0), (Serving, 0), (Serving, 0)]);
-        assert_eq!(blocking_nodes(&one, &one.without_member(NodeId(4)), &[]), []);
-        let two = map(2, &[(Suspected, 5), (Suspected, 7), (Serving, 0), (Serving, 0)]);
-        assert_eq!(blocking_nodes(&two, &two.without_member(NodeId(4)), &[]), nodes(&[1, 2]));
+        let one_down = map(2, &[(Suspected, 5), (Serving, 0), (Serving, 0), (Serving, 0)]);
+        assert_eq!(blocking_nodes(&one_down, &one_down.without_member(NodeId(4)), &[]), []);
+        let two_down = map(2, &[(Suspected, 5), (Suspected, 7), (Serving, 0), (Serving, 0)]);
+        assert_eq!(
+            blocking_nodes(&two_down, &two_down.without_member(NodeId(4)), &[]),
+            nodes(&[1, 2])
+        );
         // Keys of the lost n1 may survive on n2, which blocks unless it is also lost.
-        assert_eq!(blocking_nodes(&two, &two.without_member(NodeId(1)), &nodes(&[1])), nodes(&[2]));
-        let none = two.without_member(NodeId(1)).without_member(NodeId(2));
-        assert_eq!(blocking_nodes(&two, &none, &nodes(&[1, 2])), []);
+        assert_eq!(
+            blocking_nodes(&two_down, &two_down.without_member(NodeId(1)), &nodes(&[1])),
+            nodes(&[2])
+        );
+        let both_removed = two_down.without_member(NodeId(1)).without_member(NodeId(2));
+        assert_eq!(blocking_nodes(&two_down, &both_removed, &nodes(&[1, 2])), []);
     }
 
     #[test]
     fn target_map_needs_serving_owner() {
-        let two = map(2, &[(Suspected, 5), (Serving, 0)]);
-        assert_eq!(blocking_nodes(&two, &two.without_member(NodeId(2)), &[]), nodes(&[1]));
+        let two_nodes = map(2, &[(Suspected, 5), (Serving, 0)]);
+        assert_eq!(
+            blocking_nodes(&two_nodes, &two_nodes.without_member(NodeId(2)), &[]),
+            nodes(&[1])
+        );
     }
 
     #[test]
     fn last_serving_member_recovers_first() {
         // n1 was suspected first, so it lacks the writes that n2 accepted alone.
-        let first = map(2, &[(CatchingUp, 5), (Suspected, 7), (Serving, 0)]);
+        let stale_returned = map(2, &[(CatchingUp, 5), (Suspected, 7), (Serving, 0)]);
         let expected = RecoveryPlan { ready: vec![], waiting: nodes(&[1]), blockers: nodes(&[2]) };
-        assert_eq!(plan_recovery(&first, &[]), expected);
-        let last = map(2, &[(Suspected, 5), (CatchingUp, 7), (Serving, 0)]);
-        assert_eq!(plan_recovery(&last, &[]).ready, nodes(&[2]));
-        let both = map(2, &[(CatchingUp, 5), (CatchingUp, 7), (Serving, 0)]);
-        assert_eq!(plan_recovery(&both, &[]).ready, nodes(&[1, 2]));
+        assert_eq!(plan_recovery(&stale_returned, &[]), expected);
+        let freshest_returned = map(2, &[(Suspected, 5), (CatchingUp, 7), (Serving, 0)]);
+        assert_eq!(plan_recovery(&freshest_returned, &[]).ready, nodes(&[2]));
+        let both_returned = map(2, &[(CatchingUp, 5), (CatchingUp, 7), (Serving, 0)]);
+        assert_eq!(plan_recovery(&both_returned, &[]).ready, nodes(&[1, 2]));
         // A node declared lost blocks nothing.
-        assert_eq!(plan_recovery(&first, &nodes(&[2])).ready, nodes(&[1]));
-        let alone = map(1, &[(CatchingUp, 5), (Suspected, 7), (Serving, 0)]);
-        assert_eq!(plan_recovery(&alone, &[]).ready, nodes(&[1]));
-        let three = map(3, &[(CatchingUp, 5), (Suspected, 7), (Serving, 0), (Serving, 0)]);
-        assert_eq!(plan_recovery(&three, &[]).ready, nodes(&[1]));
+        assert_eq!(plan_recovery(&stale_returned, &nodes(&[2])).ready, nodes(&[1]));
+        let one_replica = map(1, &[(CatchingUp, 5), (Suspected, 7), (Serving, 0)]);
+        assert_eq!(plan_recovery(&one_replica, &[]).ready, nodes(&[1]));
+        let three_replicas = map(3, &[(CatchingUp, 5), (Suspected, 7), (Serving, 0), (Serving, 0)]);
+        assert_eq!(plan_recovery(&three_replicas, &[]).ready, nodes(&[1]));
     }
 }

@@ -19,13 +19,13 @@ pub type ClientConfig = client::Config<RingRouterConfig>;
 pub struct RingRouterConfig {
     pub controller: NodeId,
     /// The initial cluster map.
-    pub plan: SharedClusterMap,
+    pub cluster_map: SharedClusterMap,
 }
 
 #[derive(Clone, Debug)]
 pub struct RingRouter {
     config: Rc<ClientConfig>,
-    plan: SharedClusterMap,
+    cluster_map: SharedClusterMap,
 }
 
 /// Per-operation state that persists across retries.
@@ -47,13 +47,13 @@ const REJECTION_BACKOFF: Duration = Duration::millis(20);
 
 impl RingRouter {
     #[must_use]
-    pub fn plan(&self) -> &ClusterMap {
-        &self.plan
+    pub fn cluster_map(&self) -> &ClusterMap {
+        &self.cluster_map
     }
 
-    fn adopt(&mut self, plan: SharedClusterMap) {
-        if plan.epoch > self.plan.epoch {
-            self.plan = plan;
+    fn adopt(&mut self, cluster_map: SharedClusterMap) {
+        if cluster_map.epoch > self.cluster_map.epoch {
+            self.cluster_map = cluster_map;
         }
     }
 
@@ -65,11 +65,12 @@ impl RingRouter {
         from: NodeId,
         operation: &mut InFlightOp<Self>,
     ) -> Option<Option<Duration>> {
-        let owner_count = self.plan.map.serving_owners(&operation.op()?.key).as_slice().len();
+        let owner_count =
+            self.cluster_map.ownership.serving_owners(&operation.op()?.key).as_slice().len();
         let route = &mut operation.route_state;
         if route.scan.is_some() {
             return Some(
-                (self.plan.epoch == route.last_epoch)
+                (self.cluster_map.epoch == route.last_epoch)
                     .then(|| self.config.timeout.min(REJECTION_BACKOFF)),
             );
         }
@@ -77,7 +78,7 @@ impl RingRouter {
             return None;
         }
         route.attempts += 1;
-        let is_newer_epoch = self.plan.epoch > route.last_epoch;
+        let is_newer_epoch = self.cluster_map.epoch > route.last_epoch;
         route.rejections = if is_newer_epoch { 0 } else { route.rejections + 1 };
         route.last_target = None;
         let retry_now = is_newer_epoch || route.rejections < owner_count;
@@ -88,7 +89,7 @@ impl RingRouter {
 impl From<ClientTimer> for Timer {
     fn from(timer: ClientTimer) -> Self {
         match timer {
-            ClientTimer::Next => Self::NextOp,
+            ClientTimer::NextOp => Self::NextOp,
             ClientTimer::Timeout(op) => Self::Timeout(op),
         }
     }
@@ -107,12 +108,12 @@ impl Router for RingRouter {
     const MAX_QUEUED: usize = 0;
 
     fn boot(config: &Rc<ClientConfig>, _: &mut ProcessContext<'_>) -> (Self, u32) {
-        (Self { config: config.clone(), plan: config.router.plan.clone() }, 0)
+        (Self { config: config.clone(), cluster_map: config.router.cluster_map.clone() }, 0)
     }
 
     fn client_timer(timer: Timer) -> Option<ClientTimer> {
         match timer {
-            Timer::NextOp => Some(ClientTimer::Next),
+            Timer::NextOp => Some(ClientTimer::NextOp),
             Timer::Timeout(op) => Some(ClientTimer::Timeout(op)),
             Timer::Heartbeat | Timer::Hello | Timer::Retransmit => None,
         }
@@ -121,9 +122,9 @@ impl Router for RingRouter {
     fn client_command(request: Request) -> ClientCommand<Self> {
         match request {
             Request::Get(key) => ClientCommand::Execute([Op::get(key)], None),
-            Request::Scan(from, count) => ClientCommand::Execute([Op::scan(from, count)], None),
+            Request::Scan { from, count } => ClientCommand::Execute([Op::scan(from, count)], None),
             Request::Put(key, value) => ClientCommand::Execute([Op::put(key, value)], None),
-            Request::SetWorkload(work) => ClientCommand::SetWorkload(work),
+            Request::SetWorkload(workload) => ClientCommand::SetWorkload(workload),
             Request::Leave | Request::Weight(_) | Request::Edit(_) | Request::Change(_) => {
                 ClientCommand::Other
             }
@@ -144,7 +145,8 @@ impl Router for RingRouter {
         RingRouteState {
             item,
             attempts: 0,
-            last_target: None, last_epoch: 0,
+            last_target: None,
+            last_epoch: 0,
             rejections: 0,
             scan: ScanCursor::for_op(op),
         }
@@ -154,11 +156,11 @@ impl Router for RingRouter {
     fn send(&mut self, op: u32, operation: &mut InFlightOp<Self>, ctx: &mut ProcessContext<'_>) {
         let ([Op { key, .. }], route) = (&operation.ops, &mut operation.route_state);
         if let Some(scan) = &mut route.scan {
-            let epoch = self.plan.epoch;
+            let epoch = self.cluster_map.epoch;
             if core::mem::replace(&mut route.last_epoch, epoch) != epoch {
                 scan.reset_round();
             }
-            for to in scan_targets(&self.plan.map, &scan.from)
+            for to in scan_targets(&self.cluster_map.ownership, &scan.from)
                 .into_iter()
                 .filter(|to| !scan.has_responded(to.0))
             {
@@ -167,7 +169,7 @@ impl Router for RingRouter {
             }
             return;
         }
-        let serving = self.plan.map.serving_owners(key);
+        let serving = self.cluster_map.ownership.serving_owners(key);
         let owners = serving.as_slice();
         if owners.is_empty() {
             ctx.send(self.config.router.controller, Message::GetClusterMap);
@@ -179,7 +181,7 @@ impl Router for RingRouter {
             Some(item) => Message::Put { op, item: item.clone() },
         };
         ctx.send(to, message);
-        (route.last_target, route.last_epoch) = (Some(to), self.plan.epoch);
+        (route.last_target, route.last_epoch) = (Some(to), self.cluster_map.epoch);
     }
 
     fn handle_message(
@@ -191,7 +193,7 @@ impl Router for RingRouter {
     ) -> Option<(u32, ResponseAction<[Outcome; 1]>)> {
         match message {
             Message::Response { op, found } => {
-                let outcome = match (in_flight.get(&op)?.op()?.verb, found) {
+                let outcome = match (in_flight.get(&op)?.op()?.kind, found) {
                     (OpKind::Get, Some(item)) if item.value == Value::Tombstone => Outcome::Absent,
                     (OpKind::Get, Some(item)) => Outcome::Found(item),
                     (OpKind::Get, None) => Outcome::Absent,
@@ -203,22 +205,22 @@ impl Router for RingRouter {
             Message::ScanReply { op, epoch, rows } => {
                 let route = &mut in_flight.get_mut(&op)?.route_state;
                 let scan = route.scan.as_mut().filter(|_| epoch == route.last_epoch)?;
-                if epoch != self.plan.epoch {
+                if epoch != self.cluster_map.epoch {
                     return Some((op, ResponseAction::Redirect(None)));
                 }
                 scan.add_response(&rows)?;
-                let complete = scan_targets(&self.plan.map, &scan.from)
+                let complete = scan_targets(&self.cluster_map.ownership, &scan.from)
                     .iter()
                     .all(|node| scan.has_responded(node.0));
                 complete.then(|| (op, scan.finish_round(&rows)))
             }
-            Message::Rejected { op, plan } => {
-                self.adopt(plan);
+            Message::Rejected { op, cluster_map } => {
+                self.adopt(cluster_map);
                 let backoff = self.on_rejected(from, in_flight.get_mut(&op)?)?;
                 Some((op, ResponseAction::Redirect(backoff)))
             }
-            Message::ClusterMap(plan) => {
-                self.adopt(plan);
+            Message::ClusterMap(cluster_map) => {
+                self.adopt(cluster_map);
                 None
             }
             _ => None,

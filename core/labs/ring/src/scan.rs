@@ -36,10 +36,11 @@ pub(super) fn scan_local(
     let mut next = None;
     if let Some(range) = range_table(map, from) {
         let following = range.partitions().get(range.find(from.text().as_bytes()) + 1);
-        next = following.map(|piece| Key::new(&String::from_utf8_lossy(&piece.start)));
+        next = following.map(|partition| Key::new(&String::from_utf8_lossy(&partition.start)));
     }
     let is_responsible = |key: &Key| {
-        map.owners(key).as_slice().iter().find(|it| **it == me || map.serves(**it)) == Some(&me)
+        map.owners(key).as_slice().iter().find(|owner| **owner == me || map.serves(**owner))
+            == Some(&me)
     };
     let items = scan::scan_local(store, (from, count), next.as_ref(), &is_responsible);
     ScanRows::new(from, items, next, [me.0].into())

@@ -55,9 +55,9 @@ impl Spec {
     }
 
     #[must_use]
-    pub fn controller_config(&self, plan: SharedClusterMap) -> ControllerConfig {
+    pub fn controller_config(&self, cluster_map: SharedClusterMap) -> ControllerConfig {
         let Self { heartbeat_interval, suspect_after, rebuild_after } = *self;
-        ControllerConfig { plan, heartbeat_interval, suspect_after, rebuild_after }
+        ControllerConfig { cluster_map, heartbeat_interval, suspect_after, rebuild_after }
     }
 }
 
@@ -71,8 +71,9 @@ mod tests {
 
     #[test]
     fn parses_own_options_and_leaves_others() {
-        let lines =
-            shardlab_base::text::token::lines("suspect after 2s, rebuild never, heartbeat 5ms, scans");
+        let lines = shardlab_base::text::token::tokenize(
+            "suspect after 2s, rebuild never, heartbeat 5ms, scans",
+        );
         let mut diagnostics = Vec::new();
         let mut reader = Reader::new(&lines[0], &mut diagnostics);
         let mut spec = Spec::default();
@@ -88,7 +89,7 @@ mod tests {
             (Duration::millis(5), Duration::seconds(2))
         );
         assert_eq!(config.rebuild_after, None);
-        let lines = shardlab_base::text::token::lines("heartbeat 0ms");
+        let lines = shardlab_base::text::token::tokenize("heartbeat 0ms");
         let mut reader = Reader::new(&lines[0], &mut diagnostics);
         assert!(spec.parse_option(&mut reader).is_err());
     }

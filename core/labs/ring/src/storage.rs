@@ -31,9 +31,9 @@ pub struct StorageConfig {
     pub name: Rc<str>,
     /// In hundredths.
     pub weight: u32,
-    pub site: FailureDomain,
+    pub failure_domain: FailureDomain,
     /// The initial cluster map.
-    pub plan: SharedClusterMap,
+    pub cluster_map: SharedClusterMap,
     pub bugs: Rc<Vec<Bug>>,
 }
 
@@ -43,7 +43,7 @@ struct PendingWrite {
     client: NodeId,
     op: u32,
     item: Rc<Item>,
-    waiting: Vec<NodeId>,
+    awaiting_acks: Vec<NodeId>,
     replied: bool,
     sent_at: Time,
 }
@@ -66,7 +66,7 @@ pub struct Storage {
     config: Rc<StorageConfig>,
     items: CowMap<Item>,
     bytes: u64,
-    plan: SharedClusterMap,
+    cluster_map: SharedClusterMap,
     /// Random ID chosen at startup.
     incarnation: u64,
     /// Whether the disk shows this to be an initial member's first boot.
@@ -79,7 +79,7 @@ pub struct Storage {
     pending: BTreeMap<u32, PendingWrite>,
     /// The last request ID. Starts at random, so that replies to an earlier incarnation do not
     /// match.
-    token: u32,
+    last_request_id: u32,
     streams: BTreeMap<NodeId, Stream>,
     /// The last epoch whose phase this node reported as complete to the controller.
     reported_epoch: u32,
@@ -100,7 +100,7 @@ const HELLO_INTERVAL: Duration = Duration::millis(500);
 
 impl Storage {
     pub fn boot(config: &Rc<StorageConfig>, disk: &Disk, ctx: &mut ProcessContext<'_>) -> Self {
-        let first_boot = disk.id == INITIAL_DISK_ID && !disk.used;
+        let first_boot = disk.id == INITIAL_DISK_ID && !disk.has_booted;
         let intact = disk.id != 0 && !disk.corrupted;
         let mut random_id = || ctx.rng.next_u64().max(INITIAL_DISK_ID + 1);
         let incarnation = random_id();
@@ -109,7 +109,7 @@ impl Storage {
             config: config.clone(),
             bytes: disk.items.iter().map(Item::bytes).sum(),
             items: disk.items.clone(),
-            plan: config.plan.clone(),
+            cluster_map: config.cluster_map.clone(),
             incarnation,
             first_boot,
             disk_id,
@@ -117,7 +117,7 @@ impl Storage {
             last_heartbeat: ctx.now,
             requested_tasks: Vec::new(),
             pending: BTreeMap::new(),
-            token: ctx.rng.next_u64() as u32,
+            last_request_id: ctx.rng.next_u64() as u32,
             streams: BTreeMap::new(),
             reported_epoch: 0,
             range_sizes: BTreeMap::new(),
@@ -144,8 +144,8 @@ impl Storage {
     }
 
     #[must_use]
-    pub fn plan(&self) -> &ClusterMap {
-        &self.plan
+    pub fn cluster_map(&self) -> &ClusterMap {
+        &self.cluster_map
     }
 
     pub fn progress(&self) -> impl Iterator<Item = StreamProgress> {
@@ -175,7 +175,7 @@ impl Storage {
                 match request {
                     Request::Leave => self.requested_tasks.push(TopologyTask::Leave(me)),
                     Request::Weight(weight) => {
-                        self.requested_tasks.push(TopologyTask::Weight(me, weight));
+                        self.requested_tasks.push(TopologyTask::Weight { node: me, weight });
                     }
                     _ => {}
                 }
@@ -198,7 +198,7 @@ impl Storage {
                 if self.awaits_map(me) {
                     return;
                 }
-                if self.plan.map.owners(&key).contains(me) && self.serves(me) {
+                if self.cluster_map.ownership.owners(&key).contains(me) && self.serves(me) {
                     let found = self.items.get(&key);
                     let found = found.map(|item| Rc::new(item.clone()));
                     if self.unsynced.contains(key.position()) {
@@ -206,23 +206,32 @@ impl Storage {
                     }
                     ctx.send(from, Message::Response { op, found });
                 } else {
-                    ctx.send(from, Message::Rejected { op, plan: self.plan.clone() });
+                    ctx.send(from, Message::Rejected { op, cluster_map: self.cluster_map.clone() });
                 }
             }
             Message::Scan { .. } if self.awaits_map(me) => {}
-            Message::Scan { op, epoch, .. } if epoch != self.plan.epoch || !self.serves(me) => {
-                ctx.send(from, Message::Rejected { op, plan: self.plan.clone() });
+            Message::Scan { op, epoch, .. }
+                if epoch != self.cluster_map.epoch || !self.serves(me) =>
+            {
+                ctx.send(from, Message::Rejected { op, cluster_map: self.cluster_map.clone() });
             }
             Message::Scan { op, epoch, from: start, count } => {
-                let rows =
-                    super::scan::scan_local(&self.plan.map, me, &mut self.items, (&start, count));
+                let rows = super::scan::scan_local(
+                    &self.cluster_map.ownership,
+                    me,
+                    &mut self.items,
+                    (&start, count),
+                );
                 ctx.fence();
                 ctx.send(from, Message::ScanReply { op, epoch, rows });
             }
             Message::Put { op, item } => self.coordinate_write(me, from, op, &item, ctx),
-            Message::Replicate { token, epoch, item } => {
-                if epoch < self.plan.epoch {
-                    ctx.send(from, Message::Rejected { op: token, plan: self.plan.clone() });
+            Message::Replicate { request_id, epoch, item } => {
+                if epoch < self.cluster_map.epoch {
+                    ctx.send(
+                        from,
+                        Message::Rejected { op: request_id, cluster_map: self.cluster_map.clone() },
+                    );
                     return;
                 }
                 self.observe_epoch(epoch);
@@ -235,63 +244,65 @@ impl Storage {
                 } else {
                     ctx.fence();
                 }
-                ctx.send(from, Message::ReplicateAck { token });
+                ctx.send(from, Message::ReplicateAck { request_id });
             }
-            Message::ReplicateAck { token } => {
-                if let Some(write) = self.pending.get_mut(&token) {
-                    write.waiting.retain(|node| *node != from);
-                    self.reply_if_replicated(token, ctx);
+            Message::ReplicateAck { request_id } => {
+                if let Some(write) = self.pending.get_mut(&request_id) {
+                    write.awaiting_acks.retain(|node| *node != from);
+                    self.reply_if_replicated(request_id, ctx);
                 }
             }
-            Message::Rejected { plan, .. } | Message::ClusterMap(plan) => self.adopt(me, plan, ctx),
-            Message::Batch { number, epoch, batch } => {
+            Message::Rejected { cluster_map, .. } | Message::ClusterMap(cluster_map) => {
+                self.adopt_cluster_map(me, cluster_map, ctx)
+            }
+            Message::Batch { request_id, epoch, batch } => {
                 self.observe_epoch(epoch);
-                let fresh: Vec<Item> =
+                let newer_items: Vec<Item> =
                     batch.items.iter().filter(|item| self.put_if_newer(item)).cloned().collect();
-                if !fresh.is_empty() {
-                    let fresh = if fresh.len() == batch.items.len() {
+                if !newer_items.is_empty() {
+                    let newer_items = if newer_items.len() == batch.items.len() {
                         batch
                     } else {
-                        Rc::new(Batch::new(batch.from, fresh))
+                        Rc::new(Batch::new(batch.from, newer_items))
                     };
-                    self.persist(Write::Batch(fresh.clone()), ctx);
-                    ctx.trace(RingEvent::BatchStored(fresh));
+                    self.persist(Write::Batch(newer_items.clone()), ctx);
+                    ctx.trace(RingEvent::BatchStored(newer_items));
                 } else {
                     ctx.fence();
                 }
-                ctx.send(from, Message::BatchAck { number, epoch });
+                ctx.send(from, Message::BatchAck { request_id, epoch });
             }
-            Message::BatchAck { number, epoch } => {
+            Message::BatchAck { request_id, epoch } => {
                 if let Some(stream) =
-                    self.streams.get_mut(&from).filter(|_| epoch <= self.plan.epoch)
-                    && let Some(InFlightBatch { batch, .. }) = stream.in_flight.remove(&number)
+                    self.streams.get_mut(&from).filter(|_| epoch <= self.cluster_map.epoch)
+                    && let Some(InFlightBatch { batch, .. }) = stream.in_flight.remove(&request_id)
                 {
                     stream.acked_keys += batch.items.len() as u64;
                     stream.acked_bytes += batch.bytes();
                     self.fill_window(me, from, ctx);
                     self.report_phase_done(me, ctx);
                 } else {
-                    self.on_offer_batch_ack(from, number, ctx);
+                    self.on_offer_batch_ack(from, request_id, ctx);
                 }
             }
-            Message::Offer { number, epoch, keys } => {
+            Message::Offer { request_id, epoch, keys } => {
                 self.observe_epoch(epoch);
-                self.on_offer(from, number, epoch, &keys, ctx);
+                self.on_offer(from, request_id, epoch, &keys, ctx);
             }
-            Message::OfferReply { number, missing } => {
-                self.on_offer_reply(from, number, &missing, ctx);
+            Message::OfferReply { request_id, missing } => {
+                self.on_offer_reply(from, request_id, &missing, ctx);
             }
             Message::Heartbeat { epoch } => {
                 self.last_heartbeat = ctx.now;
-                let (incarnation, start, disk_id) =
+                let (incarnation, first_boot, disk_id) =
                     (self.incarnation, self.first_boot, self.disk_id);
-                let local_epoch = self.plan.epoch.min(epoch);
+                let local_epoch = self.cluster_map.epoch.min(epoch);
                 ctx.send(
                     from,
                     Message::HeartbeatAck {
                         epoch: local_epoch,
                         incarnation,
-                        first_boot: start,
+                        first_boot: first_boot,
                         disk_id,
                     },
                 );
@@ -307,26 +318,27 @@ impl Storage {
 
     /// Whether the map lists this incarnation as serving.
     fn serves(&self, me: NodeId) -> bool {
-        let member = self.plan.map.member(me);
+        let member = self.cluster_map.ownership.member(me);
         self.is_this_incarnation(member)
             && member.is_some_and(|member| member.status == RingMemberStatus::Serving)
     }
 
     /// Whether the current or next map lists this incarnation.
     fn is_listed(&self, me: NodeId) -> bool {
-        let next = self.plan.next.as_ref().and_then(|next| next.member(me));
-        self.is_this_incarnation(self.plan.map.member(me)) || self.is_this_incarnation(next)
+        let next = self.cluster_map.next_ownership.as_ref().and_then(|next| next.member(me));
+        self.is_this_incarnation(self.cluster_map.ownership.member(me))
+            || self.is_this_incarnation(next)
     }
 
     /// Whether the node has restarted and has no map that reflects this. It ignores clients until
     /// one arrives.
     fn awaits_map(&self, me: NodeId) -> bool {
-        !self.has_map || self.plan.map.serves(me) && !self.serves(me)
+        !self.has_map || self.cluster_map.ownership.serves(me) && !self.serves(me)
     }
 
     /// Cancels cleanup if a peer has a newer epoch, because ownership may have changed.
     fn observe_epoch(&mut self, epoch: u32) {
-        if epoch > self.plan.epoch {
+        if epoch > self.cluster_map.epoch {
             self.cleanup.clear();
         }
     }
@@ -335,7 +347,7 @@ impl Storage {
     fn assign_version(&self, me: NodeId, item: &Item, wall: Time) -> Rc<Item> {
         let existing = self.items.get(&item.key);
         let existing = existing.map_or(Version(0), |existing| existing.version);
-        let version = Version::next(wall.0.max(self.plan.version_floor), me.0, existing);
+        let version = Version::next(wall.0.max(self.cluster_map.version_floor), me.0, existing);
         Rc::new(Item { version, ..item.clone() })
     }
 
@@ -363,111 +375,124 @@ impl Storage {
         if self.awaits_map(me) {
             return;
         }
-        if !self.serves(me) || !self.plan.map.serving_owners(&item.key).contains(me) {
-            ctx.send(client, Message::Rejected { op, plan: self.plan.clone() });
+        if !self.serves(me) || !self.cluster_map.ownership.serving_owners(&item.key).contains(me) {
+            ctx.send(client, Message::Rejected { op, cluster_map: self.cluster_map.clone() });
             return;
         }
-        let fresh = self.items.get(&item.key).is_none();
+        let is_new_key = self.items.get(&item.key).is_none();
         let item = self.assign_version(me, item, ctx.wall);
         self.put_if_newer(&item);
-        self.token = self.token.wrapping_add(1);
-        let token = self.token;
-        if fresh {
+        self.last_request_id = self.last_request_id.wrapping_add(1);
+        let request_id = self.last_request_id;
+        if is_new_key {
             self.split_range_if_full(me, &item.key, ctx);
         }
         let early_ack = self.config.bugs.contains(&Bug::EarlyAck);
         if early_ack {
             ctx.send(client, Message::Response { op, found: Some(item.clone()) });
         }
-        let waiting: Vec<NodeId> = self.write_set(&item.key).as_slice().to_vec();
-        let has_peers = waiting.len() > 1;
-        for &node in waiting.iter().filter(|node| **node != me) {
-            let epoch = self.plan.epoch;
-            ctx.send(node, Message::Replicate { token, epoch, item: item.clone() });
+        let awaiting_acks: Vec<NodeId> = self.write_set(&item.key).as_slice().to_vec();
+        let has_peers = awaiting_acks.len() > 1;
+        for &node in awaiting_acks.iter().filter(|node| **node != me) {
+            let epoch = self.cluster_map.epoch;
+            ctx.send(node, Message::Replicate { request_id, epoch, item: item.clone() });
         }
         let sent_at = ctx.now;
-        let write =
-            PendingWrite { client, op, item: item.clone(), waiting, replied: early_ack, sent_at };
-        self.pending.insert(token, write);
+        let write = PendingWrite {
+            client,
+            op,
+            item: item.clone(),
+            awaiting_acks,
+            replied: early_ack,
+            sent_at,
+        };
+        self.pending.insert(request_id, write);
         ctx.set_timer(Timer::Retransmit, RETRANSMIT_INTERVAL);
         self.persist(Write::Item(item.clone()), ctx);
         ctx.trace(RingEvent::Stored(item.clone()));
         if has_peers {
             // Acknowledge to self, so that the local disk write counts like any other replica's.
-            ctx.send(me, Message::ReplicateAck { token });
+            ctx.send(me, Message::ReplicateAck { request_id });
         } else {
             if !early_ack {
                 ctx.send(client, Message::Response { op, found: Some(item) });
             }
-            self.pending.remove(&token);
+            self.pending.remove(&request_id);
         }
     }
 
     /// Counts a new key and requests a median split if its range exceeds the limit.
     fn split_range_if_full(&mut self, me: NodeId, key: &Key, ctx: &mut ProcessContext<'_>) {
-        let map = &self.plan.map;
+        let map = &self.cluster_map.ownership;
         let (Strategy::Range { split_threshold: Some(max_keys), .. }, PlacementMap::Range(range)) =
             (&**map.strategy(), map.placement())
         else {
             return;
         };
         let index = range.find(key.text().as_bytes());
-        let Some(piece) = range.partitions().get(index).filter(|piece| piece.node == me) else {
+        let Some(partition) =
+            range.partitions().get(index).filter(|partition| partition.node == me)
+        else {
             return;
         };
         let end = range.partitions().get(index + 1).map(|next| next.start.clone());
-        let within = |item: &&Item| {
+        let in_range = |item: &&Item| {
             let key = item.key.text().as_bytes();
-            *piece.start <= *key && end.as_ref().is_none_or(|end| *key < **end)
+            *partition.start <= *key && end.as_ref().is_none_or(|end| *key < **end)
         };
-        let count = match self.range_sizes.get(&piece.start) {
+        let count = match self.range_sizes.get(&partition.start) {
             Some(count) => count + 1,
-            None => self.items.iter().filter(within).count() as u32,
+            None => self.items.iter().filter(in_range).count() as u32,
         };
         if count <= *max_keys
             || self.requested_tasks.iter().any(|task| matches!(task, TopologyTask::Edit(_)))
         {
-            self.range_sizes.insert(piece.start.clone(), count);
+            self.range_sizes.insert(partition.start.clone(), count);
             return;
         }
         let mut keys: Vec<&str> =
-            self.items.iter().filter(within).map(|item| item.key.text()).collect();
+            self.items.iter().filter(in_range).map(|item| item.key.text()).collect();
         keys.sort();
-        if let Some(middle) = keys.get(keys.len() / 2) {
-            let task = TopologyTask::Edit(TableEdit::Split(Rc::from(*middle)));
-            self.range_sizes.insert(piece.start.clone(), count);
+        if let Some(median) = keys.get(keys.len() / 2) {
+            let task = TopologyTask::Edit(TableEdit::Split(Rc::from(*median)));
+            self.range_sizes.insert(partition.start.clone(), count);
             self.requested_tasks.push(task.clone());
             ctx.send(self.config.controller, Message::RequestTask(task));
         }
     }
 
-    fn reply_if_replicated(&mut self, token: u32, ctx: &mut ProcessContext<'_>) {
-        if self.pending.get(&token).is_some_and(|write| write.waiting.is_empty())
-            && let Some(write) = self.pending.remove(&token)
+    fn reply_if_replicated(&mut self, request_id: u32, ctx: &mut ProcessContext<'_>) {
+        if self.pending.get(&request_id).is_some_and(|write| write.awaiting_acks.is_empty())
+            && let Some(write) = self.pending.remove(&request_id)
             && !write.replied
         {
             ctx.send(write.client, Message::Response { op: write.op, found: Some(write.item) });
         }
     }
 
-    /// Switches to `plan` if its epoch is newer.
-    fn adopt(&mut self, me: NodeId, plan: SharedClusterMap, ctx: &mut ProcessContext<'_>) {
-        self.has_map |= plan.epoch >= self.plan.epoch;
-        if plan.epoch <= self.plan.epoch {
+    /// Switches to `cluster_map` if its epoch is newer.
+    fn adopt_cluster_map(
+        &mut self,
+        me: NodeId,
+        cluster_map: SharedClusterMap,
+        ctx: &mut ProcessContext<'_>,
+    ) {
+        self.has_map |= cluster_map.epoch >= self.cluster_map.epoch;
+        if cluster_map.epoch <= self.cluster_map.epoch {
             return;
         }
-        self.plan = plan;
+        self.cluster_map = cluster_map;
         self.prune_requested_tasks(me);
         self.range_sizes.clear();
         self.cleanup.clear();
-        if let Some(member) = self.plan.map.member(me).filter(|_| !self.serves(me)) {
+        if let Some(member) = self.cluster_map.ownership.member(me).filter(|_| !self.serves(me)) {
             self.reconcile_from = Some(
                 self.reconcile_from
                     .map_or(member.synced_until, |from| from.min(member.synced_until)),
             );
         }
         self.restart_pending_writes(me, ctx);
-        match self.plan.phase {
+        match self.cluster_map.phase {
             MigrationPhase::Streaming => {
                 self.start_streams(me, ctx);
                 let targets: Vec<NodeId> = self.streams.keys().copied().collect();
@@ -498,19 +523,22 @@ impl Storage {
 
     /// Drops completed requests, so that a node that rejoins does not ask to leave again.
     fn prune_requested_tasks(&mut self, me: NodeId) {
-        let map = &self.plan.map;
+        let map = &self.cluster_map.ownership;
         self.requested_tasks.retain(|task| match task {
             TopologyTask::Leave(_) => map.member(me).is_some(),
-            TopologyTask::Weight(_, weight) => map.member(me).is_some_and(|m| m.weight != *weight),
+            TopologyTask::Weight { weight, .. } => {
+                map.member(me).is_some_and(|m| m.weight != *weight)
+            }
             TopologyTask::Edit(edit) => map.edited(edit).is_some(),
-            TopologyTask::Join(..) | TopologyTask::Replace(_) | TopologyTask::Repair => false,
+            TopologyTask::Join { .. } | TopologyTask::Replace(_) | TopologyTask::Repair => false,
         });
     }
 
     fn send_hello(&self, ctx: &mut ProcessContext<'_>) {
-        let (name, weight, site) = (self.config.name.clone(), self.config.weight, self.config.site);
+        let (name, weight, failure_domain) =
+            (self.config.name.clone(), self.config.weight, self.config.failure_domain);
         let (incarnation, first_boot, disk_id) = (self.incarnation, self.first_boot, self.disk_id);
-        let hello = Hello { name, weight, site, incarnation, first_boot, disk_id };
+        let hello = Hello { name, weight, failure_domain, incarnation, first_boot, disk_id };
         ctx.send(self.config.controller, Message::Hello(Box::new(hello)));
     }
 
@@ -521,13 +549,13 @@ impl Storage {
     }
 
     fn retransmit(&mut self, me: NodeId, ctx: &mut ProcessContext<'_>) {
-        let epoch = self.plan.epoch;
-        for (token, write) in self.pending.iter_mut() {
+        let epoch = self.cluster_map.epoch;
+        for (request_id, write) in self.pending.iter_mut() {
             if ctx.now.since(write.sent_at) >= RETRANSMIT_INTERVAL {
                 write.sent_at = ctx.now;
-                for &node in write.waiting.iter().filter(|node| **node != me) {
+                for &node in write.awaiting_acks.iter().filter(|node| **node != me) {
                     let item = write.item.clone();
-                    ctx.send(node, Message::Replicate { token: *token, epoch, item });
+                    ctx.send(node, Message::Replicate { request_id: *request_id, epoch, item });
                 }
             }
         }
@@ -537,13 +565,13 @@ impl Storage {
                     in_flight.sent_at = ctx.now;
                     in_flight.timeout = in_flight.timeout + in_flight.timeout;
                     let batch = in_flight.batch.clone();
-                    ctx.send(*to, Message::Batch { number: *number, epoch, batch });
+                    ctx.send(*to, Message::Batch { request_id: *number, epoch, batch });
                 }
             }
         }
         self.retransmit_offers(ctx);
-        let streams = self.streams.values().any(|stream| !stream.is_complete());
-        if !self.pending.is_empty() || streams || !self.cleanup.is_empty() {
+        let has_open_streams = self.streams.values().any(|stream| !stream.is_complete());
+        if !self.pending.is_empty() || has_open_streams || !self.cleanup.is_empty() {
             ctx.set_timer(Timer::Retransmit, RETRANSMIT_INTERVAL);
         }
     }

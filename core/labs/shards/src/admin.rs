@@ -16,7 +16,10 @@ pub enum ShardAdminCommand {
     /// Bytes per second; `None` removes the limit.
     Throttle(Option<u64>),
     /// Drains the named node, or undrains it if `drained` is false.
-    Drain(Rc<str>, bool),
+    Drain {
+        node: Rc<str>,
+        drained: bool,
+    },
 }
 
 pub fn parse_shard(target: &str) -> Option<ShardId> {
@@ -40,10 +43,10 @@ pub fn parse(keyword: &str, reader: &mut Reader<'_, '_>) -> ParseResult<ShardAdm
         return Ok(ShardAdminCommand::Throttle(Some(rate)));
     }
     if let "drain" | "undrain" = keyword {
-        return Ok(ShardAdminCommand::Drain(
-            reader.word("a node name such as `n2`")?.into(),
-            keyword == "drain",
-        ));
+        return Ok(ShardAdminCommand::Drain {
+            node: reader.word("a node name such as `n2`")?.into(),
+            drained: keyword == "drain",
+        });
     }
     let shard = reader.word("a shard such as `s3`")?.into();
     Ok(match keyword {
@@ -60,15 +63,18 @@ impl ShardAdminCommand {
     pub fn to_controller_command(
         &self,
         initial_config: &Configuration,
-        machine: &dyn Fn(&str) -> Option<NodeId>,
+        resolve_node: &dyn Fn(&str) -> Option<NodeId>,
     ) -> Option<ControllerCommand> {
         let (target, constructor): (_, fn(ShardId) -> ControllerCommand) = match self {
             Self::Pause(target) => (target, ControllerCommand::Pause),
             Self::Resume(target) => (target, ControllerCommand::Resume),
             Self::Cancel(target) => (target, ControllerCommand::Cancel),
             Self::Throttle(rate) => return Some(ControllerCommand::Throttle(*rate)),
-            Self::Drain(name, drains) => {
-                return Some(ControllerCommand::Drain(machine(name)?, *drains));
+            Self::Drain { node: name, drained } => {
+                return Some(ControllerCommand::Drain {
+                    node: resolve_node(name)?,
+                    drained: *drained,
+                });
             }
         };
         Some(match initial_config.regions.is_some() && parse_shard(target).is_none() {
@@ -80,12 +86,12 @@ impl ShardAdminCommand {
 
     /// Whether the command restores the initial setting; `None` if it changes no setting.
     #[must_use]
-    pub fn restores(&self) -> Option<bool> {
+    pub fn restores_default(&self) -> Option<bool> {
         match self {
             Self::Pause(_) => Some(false),
             Self::Resume(_) => Some(true),
             Self::Throttle(rate) => Some(rate.is_none()),
-            Self::Drain(_, drains) => Some(!drains),
+            Self::Drain { drained, .. } => Some(!drained),
             Self::Cancel(_) => None,
         }
     }

@@ -19,33 +19,45 @@ use shardlab_runtime::client::Outcome;
 pub enum ShardCommand {
     InitController(Rc<Configuration>),
     /// A controller command and its unique ID.
-    Controller(u64, Rc<ControllerCommand>),
+    Controller {
+        id: u64,
+        command: Rc<ControllerCommand>,
+    },
     Bootstrap(Rc<GroupBootstrap>),
     Client(Rc<ClientRequest>),
     /// Advances a group to the next configuration.
     Adopt(Rc<Configuration>),
     Install(Rc<MigrationChunk>),
     /// Deletes the source's copy of a migrated shard, identified by shard and epoch.
-    Release(ShardId, u32),
+    Release {
+        shard: ShardId,
+        epoch: u32,
+    },
     /// Commits the target to never accepting a cancelled migration.
-    AbortIncoming(ShardId, u32),
+    AbortIncoming {
+        shard: ShardId,
+        epoch: u32,
+    },
     /// Lets the source retain the shard once the target has aborted.
-    AbortOutgoing(ShardId, u32),
+    AbortOutgoing {
+        shard: ShardId,
+        epoch: u32,
+    },
     /// Drops versions that are invisible to reads at or after the timestamp.
     CollectGarbage(MvccTimestamp),
 }
 
 tagged!(ShardCommand {
-    0 InitController(a),
-    1 Controller(a, b),
-    2 Bootstrap(a),
-    3 Client(a),
-    4 Adopt(a),
-    5 Install(a),
-    6 Release(a, b),
-    7 AbortIncoming(a, b),
-    8 AbortOutgoing(a, b),
-    9 CollectGarbage(a),
+    0 InitController(payload),
+    1 Controller { id, command },
+    2 Bootstrap(payload),
+    3 Client(payload),
+    4 Adopt(payload),
+    5 Install(payload),
+    6 Release { shard, epoch },
+    7 AbortIncoming { shard, epoch },
+    8 AbortOutgoing { shard, epoch },
+    9 CollectGarbage(payload),
 });
 
 #[derive(Clone, Debug, PartialEq)]
@@ -68,15 +80,28 @@ pub enum ApplyResult {
     /// A chunk was added to the target's copy.
     Copied(Rc<MigrationChunk>),
     /// The source deleted its copy. `was_serving` is true only under a planted bug.
-    Released(Rc<OutgoingShard>, bool),
-    IncomingAborted(ShardId, u32),
+    Released {
+        outgoing: Rc<OutgoingShard>,
+        was_serving: bool,
+    },
+    IncomingAborted {
+        shard: ShardId,
+        epoch: u32,
+    },
     /// The source retains the shard of a cancelled migration.
-    OutgoingAborted(ShardId, u32, bool),
+    OutgoingAborted {
+        shard: ShardId,
+        epoch: u32,
+        resumes_serving: bool,
+    },
     /// Verification failed on this final chunk; the copy restarts.
     ChecksumMismatch(Rc<MigrationChunk>),
     Read(Rc<SnapshotRead>),
     /// MVCC garbage collection ran.
-    Collected(MvccTimestamp, u64),
+    Collected {
+        horizon: MvccTimestamp,
+        dropped_versions: u64,
+    },
     TxnStep(Rc<TxnStepResult>),
     /// The request was blocked by this lock.
     Locked(Rc<TxnLock>),
@@ -84,22 +109,22 @@ pub enum ApplyResult {
 
 tagged!(ApplyResult {
     0 NoOp,
-    1 Configured(a),
+    1 Configured(payload),
     2 Rejected(a, b),
-    3 Bootstrapped(a),
+    3 Bootstrapped(payload),
     4 Executed { shard, is_duplicate, outcome },
-    5 NotServed(a),
-    6 Adopted(a),
-    7 Installed(a),
-    8 Released(a, b),
-    9 Copied(a),
-    10 IncomingAborted(a, b),
-    11 OutgoingAborted(a, b, c),
-    12 ChecksumMismatch(a),
-    13 Read(a),
-    14 Collected(a, b),
-    15 TxnStep(a),
-    16 Locked(a),
+    5 NotServed(payload),
+    6 Adopted(payload),
+    7 Installed(payload),
+    8 Released { outgoing, was_serving },
+    9 Copied(payload),
+    10 IncomingAborted { shard, epoch },
+    11 OutgoingAborted { shard, epoch, resumes_serving },
+    12 ChecksumMismatch(payload),
+    13 Read(payload),
+    14 Collected { horizon, dropped_versions },
+    15 TxnStep(payload),
+    16 Locked(payload),
 });
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -119,26 +144,26 @@ impl Payload for ShardsApp {
 
     fn command_bytes(command: &ShardCommand) -> u64 {
         match command {
-            ShardCommand::InitController(it) | ShardCommand::Adopt(it) => it.bytes(),
-            ShardCommand::Controller(..) => 64,
+            ShardCommand::InitController(config) | ShardCommand::Adopt(config) => config.bytes(),
+            ShardCommand::Controller { .. } => 64,
             // Preloaded data is not charged to the log.
-            ShardCommand::Bootstrap(it) => it.initial_config.bytes(),
-            ShardCommand::Client(call) => 12 + call.bytes(),
+            ShardCommand::Bootstrap(bootstrap) => bootstrap.initial_config.bytes(),
+            ShardCommand::Client(request) => 12 + request.bytes(),
             ShardCommand::Install(chunk) => 16 + chunk.bytes(),
-            ShardCommand::Release(..)
-            | ShardCommand::AbortIncoming(..)
-            | ShardCommand::AbortOutgoing(..)
+            ShardCommand::Release { .. }
+            | ShardCommand::AbortIncoming { .. }
+            | ShardCommand::AbortOutgoing { .. }
             | ShardCommand::CollectGarbage(_) => 8,
         }
     }
 
     fn state_bytes(state: &Rc<ReplicaState>) -> u64 {
-        let configurations = state.controller.after(0).iter().map(|it| it.bytes());
+        let configurations = state.controller.configs_after(0).iter().map(|it| it.bytes());
         state.store.bytes() + configurations.sum::<u64>()
     }
 
     fn state_digest(state: &Rc<ReplicaState>) -> u64 {
-        StableHasher::of(&(state.store.digest(), state.controller.after(0).len()))
+        StableHasher::of(&(state.store.digest(), state.controller.configs_after(0).len()))
     }
 }
 
@@ -157,7 +182,7 @@ impl App for ShardsApp {
         (): &(),
     ) -> ApplyResult {
         let ReplicaState { controller, store } = Rc::make_mut(state);
-        let configured = |order: &Rc<ControllerCommand>, result| match result {
+        let configured = |command: &Rc<ControllerCommand>, result| match result {
             Ok(next) => ApplyResult::Configured(next),
             // Deferred, duplicate and stale automatic commands are not user errors.
             Err(
@@ -165,60 +190,71 @@ impl App for ShardsApp {
                 | ControllerError::Duplicate
                 | ControllerError::StaleEpoch,
             ) => ApplyResult::NoOp,
-            Err(error) => ApplyResult::Rejected(order.clone(), error),
+            Err(error) => ApplyResult::Rejected(command.clone(), error),
         };
         match command {
-            ShardCommand::InitController(first) => match controller.bootstrap(first) {
-                Ok(first) => ApplyResult::Configured(first),
-                Err(_) => ApplyResult::NoOp,
-            },
-            ShardCommand::Controller(number, order) => {
-                configured(order, controller.execute(*number, order))
+            ShardCommand::InitController(initial_config) => {
+                match controller.bootstrap(initial_config) {
+                    Ok(initial_config) => ApplyResult::Configured(initial_config),
+                    Err(_) => ApplyResult::NoOp,
+                }
+            }
+            ShardCommand::Controller { id, command } => {
+                configured(command, controller.execute(*id, command))
             }
             ShardCommand::Bootstrap(bootstrap) => match store.init(bootstrap) {
                 true => ApplyResult::Bootstrapped(bootstrap.clone()),
                 false => ApplyResult::NoOp,
             },
-            ShardCommand::Client(call) => {
-                let done =
-                    match (&call.step, call.timestamp.filter(|_| call.operation.verb.is_read())) {
-                        (Some(step), _) => store.step(call, step),
-                        (None, Some(at)) => {
-                            let read = store.read_at(call, at).map(Rc::new);
-                            read.map_or_else(ApplyResult::NotServed, ApplyResult::Read)
-                        }
-                        (None, None) => to_apply_result(store.call(call)),
-                    };
-                store.check_read_locks(call, done)
+            ShardCommand::Client(request) => {
+                let result = match (
+                    &request.step,
+                    request.timestamp.filter(|_| request.operation.kind.is_read()),
+                ) {
+                    (Some(step), _) => store.apply_txn_step(request, step),
+                    (None, Some(read_ts)) => {
+                        let read = store.read_at(request, read_ts).map(Rc::new);
+                        read.map_or_else(ApplyResult::NotServed, ApplyResult::Read)
+                    }
+                    (None, None) => to_apply_result(store.execute(request)),
+                };
+                store.check_read_locks(request, result)
             }
-            ShardCommand::CollectGarbage(horizon) => {
-                ApplyResult::Collected(*horizon, store.collect_garbage(*horizon))
-            }
+            ShardCommand::CollectGarbage(horizon) => ApplyResult::Collected {
+                horizon: *horizon,
+                dropped_versions: store.collect_garbage(*horizon),
+            },
             ShardCommand::Adopt(next) => match store.adopt(next) {
-                Some(adoption) => ApplyResult::Adopted(Rc::new(adoption)),
+                Some(transition) => ApplyResult::Adopted(Rc::new(transition)),
                 None => ApplyResult::NoOp,
             },
             ShardCommand::Install(chunk) => match store.install(chunk) {
-                Some(InstallResult::Installed(it)) => ApplyResult::Installed(Rc::new(it)),
+                Some(InstallResult::Installed(installed)) => {
+                    ApplyResult::Installed(Rc::new(installed))
+                }
                 Some(InstallResult::Copied) => ApplyResult::Copied(chunk.clone()),
                 Some(InstallResult::ChecksumMismatch) => {
                     ApplyResult::ChecksumMismatch(chunk.clone())
                 }
                 None => ApplyResult::NoOp,
             },
-            ShardCommand::Release(shard, number) => match store.release(*shard, *number) {
-                Some((outgoing, stops)) => ApplyResult::Released(outgoing, stops),
+            ShardCommand::Release { shard, epoch } => match store.release(*shard, *epoch) {
+                Some((outgoing, was_serving)) => ApplyResult::Released { outgoing, was_serving },
                 None => ApplyResult::NoOp,
             },
-            ShardCommand::AbortIncoming(shard, number) => {
-                match store.abort_incoming(*shard, *number) {
-                    true => ApplyResult::IncomingAborted(*shard, *number),
+            ShardCommand::AbortIncoming { shard, epoch } => {
+                match store.abort_incoming(*shard, *epoch) {
+                    true => ApplyResult::IncomingAborted { shard: *shard, epoch: *epoch },
                     false => ApplyResult::NoOp,
                 }
             }
-            ShardCommand::AbortOutgoing(shard, number) => {
-                match store.abort_outgoing(*shard, *number) {
-                    Some(starts) => ApplyResult::OutgoingAborted(*shard, *number, starts),
+            ShardCommand::AbortOutgoing { shard, epoch } => {
+                match store.abort_outgoing(*shard, *epoch) {
+                    Some(resumes_serving) => ApplyResult::OutgoingAborted {
+                        shard: *shard,
+                        epoch: *epoch,
+                        resumes_serving,
+                    },
                     None => ApplyResult::NoOp,
                 }
             }

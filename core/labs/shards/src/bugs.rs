@@ -16,21 +16,21 @@ pub enum Bug {
     /// The source deletes a shard without waiting for the acknowledgement.
     DeleteEarly = 4,
     /// A dual write is acknowledged before the target commits it.
-    EarlyDualWrite = 5,
+    EarlyDualWriteAck = 5,
     /// Cutover happens before the write stream is drained.
-    CutStream = 6,
+    TruncateStream = 6,
     /// A split drops the right half's deduplication table.
-    SplitForgets = 7,
+    SplitLosesDedup = 7,
     /// A group trusts the client's region ID without checking the key range.
     StaleRoute = 8,
     /// Migration drops old MVCC versions.
     LoseVersions = 9,
     /// Migration drops the maximum read timestamp.
-    ForgetReads = 10,
+    LoseReadTimestamp = 10,
     /// A split drops the right half's maximum read timestamp.
-    SplitUnseals = 11,
+    SplitLosesReadTimestamp = 11,
     /// A split drops the right half's locks.
-    SplitUnlocks = 12,
+    SplitLosesLocks = 12,
 }
 
 /// Each bug with its scenario keyword and description.
@@ -43,19 +43,19 @@ pub const BUGS: &[(Bug, &str, &str)] = &[
         "skip-configuration",
         "a group adopts the latest configuration and skips the intermediate ones",
     ),
-    (Bug::DeleteEarly, "delete-early", "the source deletes a shard before the target acknowledges it"),
     (
-        Bug::EarlyDualWrite,
+        Bug::DeleteEarly,
+        "delete-early",
+        "the source deletes a shard before the target acknowledges it",
+    ),
+    (
+        Bug::EarlyDualWriteAck,
         "early-dual-write-ack",
         "a dual write is acknowledged before the target commits it",
     ),
+    (Bug::TruncateStream, "early-cutover", "cutover happens before the write stream is drained"),
     (
-        Bug::CutStream,
-        "early-cutover",
-        "cutover happens before the write stream is drained",
-    ),
-    (
-        Bug::SplitForgets,
+        Bug::SplitLosesDedup,
         "split-loses-dedup",
         "a split drops the new region's deduplication table",
     ),
@@ -66,20 +66,16 @@ pub const BUGS: &[(Bug, &str, &str)] = &[
     ),
     (Bug::LoseVersions, "lose-versions", "a migration drops old MVCC versions"),
     (
-        Bug::ForgetReads,
+        Bug::LoseReadTimestamp,
         "lose-read-timestamps",
         "a migration drops the region's maximum read timestamp",
     ),
     (
-        Bug::SplitUnseals,
+        Bug::SplitLosesReadTimestamp,
         "split-loses-read-timestamps",
         "a split drops the new region's maximum read timestamp",
     ),
-    (
-        Bug::SplitUnlocks,
-        "split-loses-locks",
-        "a split drops the new region's locks",
-    ),
+    (Bug::SplitLosesLocks, "split-loses-locks", "a split drops the new region's locks"),
 ];
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -88,7 +84,7 @@ pub struct BugSet(u16);
 impl BugSet {
     #[must_use]
     pub fn of(bugs: &[Bug]) -> Self {
-        Self(bugs.iter().fold(0, |all, bug| all | 1 << *bug as u16))
+        Self(bugs.iter().fold(0, |mask, bug| mask | 1 << *bug as u16))
     }
 
     #[must_use]

@@ -139,12 +139,12 @@ impl Setup for Spec {
 
     fn chapters() -> Vec<ReferenceSection> {
         Vec::from([ReferenceSection::new("Sharded store", keywords::OPTIONS, |entry| {
-            let before = match entry.0 {
+            let prerequisites = match entry.0 {
                 "split-size" | "split-load" | "versions" => "3 regions, ",
                 "reads" => "3 regions, versions 5s, ",
                 _ => "",
             };
-            format!("shards   {before}{}", ReferenceSection::example(entry))
+            format!("shards   {prerequisites}{}", ReferenceSection::example(entry))
         })])
     }
 
@@ -198,7 +198,7 @@ impl Setup for Spec {
         builder: &mut Builder<'_, Process>,
     ) {
         let command = match change {
-            TopologyChange::Join(newcomer) => self.join_command(layout, newcomer, builder),
+            TopologyChange::Join(joining_node) => self.join_command(layout, joining_node, builder),
             TopologyChange::Leave(short_name) => match parse_group(short_name) {
                 Some(group) => Some(ControllerCommand::Leave(GroupSelector::Group(group))),
                 None => builder
@@ -206,27 +206,32 @@ impl Setup for Spec {
                     .map(|node| ControllerCommand::Leave(GroupSelector::Home(node))),
             },
             // Regions split over time, so only the controller can resolve a key.
-            TopologyChange::Move(target, to) if self.by_range && parse_shard(target).is_none() => {
+            TopologyChange::Move { key: target, to }
+                if self.by_range && parse_shard(target).is_none() =>
+            {
                 parse_group(to).map(|group| ControllerCommand::MoveKey(target.clone(), group))
             }
-            TopologyChange::Move(target, to) => {
+            TopologyChange::Move { key: target, to } => {
                 let shard = resolve_shard(target, &layout.initial_config);
                 parse_group(to).map(|group| ControllerCommand::Move(shard, group))
             }
             TopologyChange::Split(key) => {
-                Some(ControllerCommand::Split(key.clone(), SplitCause::Manual))
+                Some(ControllerCommand::Split { key: key.clone(), cause: SplitCause::Manual })
             }
             TopologyChange::Merge(key) => Some(ControllerCommand::Merge(key.clone())),
-            TopologyChange::Weight(..) => None,
+            TopologyChange::Weight { .. } => None,
         };
         let Some(command) = command else { return };
         // IDs increase with time so that the later of two conflicting commands wins. The event
         // sequence number breaks ties.
-        let number = builder.world().now().0 << 16 | u64::from(builder.world().seq()) & 0xffff;
+        let command_id = builder.world().now().0 << 16 | u64::from(builder.world().seq()) & 0xffff;
         let command = Rc::new(command);
         // The leader is unknown here, so send to every controller.
         for controller in layout.controllers.iter() {
-            builder.request(*controller, Request::Controller(number, command.clone()));
+            builder.request(
+                *controller,
+                Request::Controller { id: command_id, command: command.clone() },
+            );
         }
     }
 
@@ -238,14 +243,14 @@ impl Setup for Spec {
     ) -> Option<Config> {
         let (controllers, initial_config) =
             (layout.controllers.clone(), layout.initial_config.clone());
-        let start = RouterConfig {
+        let router_config = RouterConfig {
             controllers,
             initial_config,
             breaker_threshold: self.breaker_threshold,
             read_staleness: self.read_staleness,
             txn_ppm: self.txn_ppm,
         };
-        let config = ClientConfig::new(builder.cluster().common.timeout, start);
+        let config = ClientConfig::new(builder.cluster().common.timeout, router_config);
         Some(Config::Client(Rc::new(config)))
     }
 
@@ -259,20 +264,21 @@ impl Setup for Spec {
             Process::Server(server) => {
                 let mut replicas = server.replicas().filter(|(group, _)| *group == CONTROLLER);
                 let state: &ReplicaState = replicas.next()?.1.state();
-                state.controller.last().cloned()
+                state.controller.latest_config().cloned()
             }
             Process::Client(_) => None,
         };
-        let known = layout.controllers.iter().filter_map(|node| latest_on(*node));
-        let last = known.max_by_key(|it| it.epoch).unwrap_or_else(|| layout.initial_config.clone());
-        let shard = last.shard(&key);
-        let group = last.owner(shard);
-        let machines = group.and_then(|group| last.group(group));
+        let configs = layout.controllers.iter().filter_map(|node| latest_on(*node));
+        let latest =
+            configs.max_by_key(|it| it.epoch).unwrap_or_else(|| layout.initial_config.clone());
+        let shard = latest.shard(&key);
+        let group = latest.owner(shard);
+        let machines = group.and_then(|group| latest.group(group));
         let machines = machines.map(|group| group.machines.clone()).unwrap_or_default();
         let name = |group: GroupId| format!("g{}", group.0);
         let steps = Vec::from([
             ("shard", format!("s{}", shard.0)),
-            ("configuration", format!("{}", last.epoch)),
+            ("configuration", format!("{}", latest.epoch)),
             ("group", group.map_or_else(|| String::from("none"), name)),
         ]);
         let owners = machines.iter().map(|node| cluster.node_table().name(*node)).collect();
@@ -314,9 +320,9 @@ impl Setup for Spec {
         node: NodeId,
     ) -> Option<Request> {
         let Config::Server(config) = cluster.config(node)? else { return None };
-        let machine = |name: &str| {
-            let is_storage = |it: &NodeId| {
-                cluster.node_table().get(*it).is_some_and(|it| it.role == Role::Storage)
+        let resolve_node = |name: &str| {
+            let is_storage = |node: &NodeId| {
+                cluster.node_table().get(*node).is_some_and(|it| it.role == Role::Storage)
             };
             cluster
                 .node_table()
@@ -324,25 +330,29 @@ impl Setup for Spec {
                 .into_iter()
                 .find(|it| cluster.contains(*it) && is_storage(it))
         };
-        let order = command.to_controller_command(&config.initial_config, &machine)?;
-        let number = cluster.now().0 << 16 | StableHasher::of(&order) & 0xffff;
-        config.controllers.contains(&node).then(|| Request::Controller(number, Rc::new(order)))
+        let controller_command =
+            command.to_controller_command(&config.initial_config, &resolve_node)?;
+        let command_id = cluster.now().0 << 16 | StableHasher::of(&controller_command) & 0xffff;
+        config
+            .controllers
+            .contains(&node)
+            .then(|| Request::Controller { id: command_id, command: Rc::new(controller_command) })
     }
 
     fn referenced_nodes(command: &ShardAdminCommand) -> (Vec<&str>, bool) {
         match command {
-            ShardAdminCommand::Drain(name, _) => (Vec::from([&**name]), true),
+            ShardAdminCommand::Drain { node: name, .. } => (Vec::from([&**name]), true),
             _ => (Vec::new(), false),
         }
     }
 
     fn unsupported_command(&self, command: &ShardAdminCommand) -> Option<String> {
-        (matches!(command, ShardAdminCommand::Drain(..)) && !self.features().group_per_shard)
+        (matches!(command, ShardAdminCommand::Drain { .. }) && !self.features().group_per_shard)
             .then(|| String::from("draining a node requires `balance group-per-shard`"))
     }
 
     fn unsupported_mode(&self, _: Duration) -> Option<String> {
-        self.version_retention.is_none().then(|| String::from(super::spec::NO_VERSIONS))
+        self.version_retention.is_none().then(|| String::from(super::spec::MVCC_REQUIRED))
     }
 
     fn record_processing(
@@ -359,12 +369,12 @@ impl Setup for Spec {
         _: &CommonConfig,
         _: &dyn Fn(&str) -> Vec<String>,
     ) -> Option<bool> {
-        command.restores()
+        command.restores_default()
     }
 
     fn admin_request(command: &AdminCommand) -> Option<Request> {
         match command {
-            AdminCommand::SetWorkload(work) => Some(Request::SetWorkload(work.clone())),
+            AdminCommand::SetWorkload(workload) => Some(Request::SetWorkload(workload.clone())),
             // Departures go through the controller in `apply_change`.
             AdminCommand::Leave | AdminCommand::Weight(_) => None,
         }
@@ -377,14 +387,14 @@ impl Setup for Spec {
             // The only supported multi-key operation is a blind two-key write.
             ClientOperation::Batch(ops, None) => match &**ops {
                 [op] => op.clone(),
-                [one, other] if is_supported_txn(one, other) => {
-                    return Some(Request::Transaction([one.clone(), other.clone()].into()));
+                [first, second] if is_supported_txn(first, second) => {
+                    return Some(Request::Transaction([first.clone(), second.clone()].into()));
                 }
                 _ => return None,
             },
-            ClientOperation::Batch(ops, Some(way)) => match &**ops {
-                [op] if op.verb.is_read() => {
-                    return Some(Request::SnapshotRead(op.clone(), *way.get::<Process>()?));
+            ClientOperation::Batch(ops, Some(mode)) => match &**ops {
+                [op] if op.kind.is_read() => {
+                    return Some(Request::SnapshotRead(op.clone(), *mode.get::<Process>()?));
                 }
                 _ => return None,
             },
@@ -400,9 +410,9 @@ fn bugs(builder: &Builder<'_, Process>) -> BugSet {
 fn zones(builder: &Builder<'_, Process>) -> FailureDomains {
     let zone = |node: NodeId| {
         let short_name = builder.short_name(node);
-        let cluster = builder.location(&short_name, &builder.full_name(&short_name));
+        let location = builder.location(&short_name, &builder.full_name(&short_name));
         // (0, 0) is the default region and rack, which `FailureDomains` omits.
-        Some((node, (cluster.region, cluster.rack))).filter(|it| it.1 != (0, 0))
+        Some((node, (location.region, location.rack))).filter(|it| it.1 != (0, 0))
     };
     FailureDomains(Rc::new(
         builder.nodes_with_role(Role::Storage).into_iter().filter_map(zone).collect(),
@@ -434,7 +444,7 @@ impl Spec {
             let slots = (number - 1) * self.replicas..number * self.replicas;
             let load = |machine| groups.iter().filter(|it| it.machines.contains(&machine)).count();
             let machines = match zones.0.is_empty() {
-                true => slots.map(|at| machines[at as usize % machines.len()]).collect(),
+                true => slots.map(|slot| machines[slot as usize % machines.len()]).collect(),
                 false => zones.place_replicas(slots.len(), machines, None, &load).into(),
             };
             groups.push(ReplicaGroup { id: GroupId(number), capacity: 100, machines, home: None });
@@ -500,7 +510,7 @@ impl Spec {
         ServerConfig {
             host: Rc::new(host::Config {
                 groups,
-                max_log_bytes: self.log_bytes,
+                max_log_bytes: self.max_log_bytes,
                 ..host::Config::default()
             }),
             controllers: layout.controllers.clone(),
@@ -511,7 +521,7 @@ impl Spec {
             poll_interval: self.poll_interval,
             lock_ttl: self.lock_ttl,
             strategy: self.strategy,
-            verifies: self.verifies,
+            verify_checksums: self.verify_checksums,
             policy: self.policy(),
             features,
             bugs,
@@ -522,13 +532,13 @@ impl Spec {
     fn join_command(
         &self,
         layout: &ClusterLayout,
-        newcomer: &JoiningNode,
+        joining_node: &JoiningNode,
         builder: &mut Builder<'_, Process>,
     ) -> Option<ControllerCommand> {
-        let selector = match parse_group(&newcomer.short_name) {
+        let selector = match parse_group(&joining_node.short_name) {
             Some(group) => GroupSelector::Group(group),
             None => {
-                let node = self.ensure_machine(layout, &newcomer.short_name, builder);
+                let node = self.ensure_machine(layout, &joining_node.short_name, builder);
                 // Initial nodes have no group of their own.
                 if layout.machines.contains(&node) || layout.controllers.contains(&node) {
                     return None;
@@ -536,7 +546,7 @@ impl Spec {
                 GroupSelector::Home(node)
             }
         };
-        let (capacity, replicas) = (newcomer.weight, self.replicas);
+        let (capacity, replicas) = (joining_node.weight, self.replicas);
         let machines = builder.nodes_with_role(Role::Storage).into();
         Some(ControllerCommand::Join {
             selector,

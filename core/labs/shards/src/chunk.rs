@@ -25,7 +25,7 @@ pub struct CopyCursor {
     /// Lowest version that this round copies.
     pub from_version: u64,
     /// Shard version at the start of the round.
-    pub upto_version: u64,
+    pub to_version: u64,
     /// `None` between rounds.
     pub last_key: Option<Key>,
     /// Deduplication and lock state of clients with lower IDs has already been sent.
@@ -34,7 +34,7 @@ pub struct CopyCursor {
 
 impl Hash for CopyCursor {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        (self.round, self.from_version, self.upto_version, &self.last_key).hash(state);
+        (self.round, self.from_version, self.to_version, &self.last_key).hash(state);
         if self.next_client > 0 {
             self.next_client.hash(state);
         }
@@ -115,12 +115,12 @@ impl MigrationChunk {
     pub fn limit_clients(mut self, max_bytes: u64) -> Self {
         let Some(handoff) = &mut self.handoff else { return self };
         let rest = &mut Rc::make_mut(handoff).clients;
-        rest.retain(&|next_client| next_client >= self.start.next_client);
-        let Some(next) = rest.first_overflowing(max_bytes) else { return self };
-        rest.retain(&|next_client| next_client < next);
+        rest.retain(&|client| client >= self.start.next_client);
+        let Some(first_deferred) = rest.first_overflowing(max_bytes) else { return self };
+        rest.retain(&|client| client < first_deferred);
         Self {
             clients: Some(Rc::new(rest.clone())),
-            end: CopyCursor { next_client: next, ..self.start.clone() },
+            end: CopyCursor { next_client: first_deferred, ..self.start.clone() },
             items: Rc::default(),
             backdated: Vec::new(),
             handoff: None,

@@ -62,7 +62,10 @@ pub enum ConfigChange {
     Leave(GroupId),
     Move(ShardId, GroupId),
     /// A node restarted with an empty disk of this ID. No shard moves.
-    NewDisk(NodeId, u64),
+    NewDisk {
+        node: NodeId,
+        disk_id: u64,
+    },
     /// A migration was cancelled; the shard belongs to this group again.
     Cancel(ShardId, GroupId),
     Pause(ShardId),
@@ -70,38 +73,52 @@ pub enum ConfigChange {
     /// Migration rate limit in bytes per second.
     Throttle(Option<u64>),
     /// `left` keeps the original region's ID; `right` is new.
-    Split(ShardId, ShardId, SplitCause),
+    Split {
+        left: ShardId,
+        right: ShardId,
+        cause: SplitCause,
+    },
     /// A region is merged into its left neighbour.
-    Merge(ShardId, ShardId),
+    Merge {
+        left: ShardId,
+        absorbed: ShardId,
+    },
     BalanceLoad(ShardId, GroupId, LoadStats),
     /// `group_bytes` holds the sizes of the source and the target group.
-    BalanceSize(ShardId, GroupId, [u64; 2]),
+    BalanceSize {
+        shard: ShardId,
+        to: GroupId,
+        group_bytes: [u64; 2],
+    },
     /// A region moves to its neighbour's group in preparation for a merge.
     Colocate(ShardId, GroupId),
     /// Carries the source and target nodes.
     MoveReplica(GroupId, [NodeId; 2], MoveCause),
     /// A node is drained, or undrained if `drained` is false.
-    Drain(NodeId, bool),
+    Drain {
+        node: NodeId,
+        drained: bool,
+    },
 }
 
 tagged!(ConfigChange {
     0 Initial,
-    1 Join(a),
-    2 Leave(a),
+    1 Join(payload),
+    2 Leave(payload),
     3 Move(a, b),
-    4 Ready(a),
-    5 NewDisk(a, b),
+    4 Ready(payload),
+    5 NewDisk { node, disk_id },
     6 Cancel(a, b),
-    7 Pause(a),
-    8 Resume(a),
-    9 Throttle(a),
-    10 Split(a, b, c),
-    11 Merge(a, b),
+    7 Pause(payload),
+    8 Resume(payload),
+    9 Throttle(payload),
+    10 Split { left, right, cause },
+    11 Merge { left, absorbed },
     12 BalanceLoad(a, b, c),
     13 Colocate(a, b),
-    14 BalanceSize(a, b, c),
+    14 BalanceSize { shard, to, group_bytes },
     15 MoveReplica(a, b, c),
-    16 Drain(a, b),
+    16 Drain { node, drained },
 });
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -131,8 +148,8 @@ impl Hash for Configuration {
 impl Configuration {
     /// True if the operation must be sent to every group (scatter-gather).
     #[must_use]
-    pub fn needs_scatter(&self, verb: OpKind) -> bool {
-        matches!(verb, OpKind::Scan(_)) && self.regions.is_none() && self.groups.len() > 1
+    pub fn needs_scatter(&self, kind: OpKind) -> bool {
+        matches!(kind, OpKind::Scan(_)) && self.regions.is_none() && self.groups.len() > 1
     }
 
     #[must_use]
@@ -158,8 +175,8 @@ impl Configuration {
     /// All shards except merged-away regions.
     pub fn shards(&self) -> impl Iterator<Item = ShardId> + '_ {
         let by_hash = self.regions.is_none();
-        let all = (0..self.owners.len() as u16).map(ShardId);
-        all.filter(move |shard| by_hash || self.owner(*shard).is_some())
+        let ids = (0..self.owners.len() as u16).map(ShardId);
+        ids.filter(move |shard| by_hash || self.owner(*shard).is_some())
     }
 
     #[must_use]
@@ -174,11 +191,11 @@ impl Configuration {
     pub fn rebalanced(&self, groups: &[ReplicaGroup]) -> Rc<[Option<GroupId>]> {
         let shards: Vec<ShardId> = self.shards().collect();
         let owners: Vec<Option<GroupId>> = shards.iter().map(|it| self.owner(*it)).collect();
-        let mut all = self.owners.to_vec();
+        let mut new_owners = self.owners.to_vec();
         for (shard, owner) in shards.iter().zip(rebalance(&owners, &Self::members(groups))) {
-            all[shard.index()] = owner;
+            new_owners[shard.index()] = owner;
         }
-        all.into()
+        new_owners.into()
     }
 
     /// Ownership changes in `next`, as (shard, source, target).

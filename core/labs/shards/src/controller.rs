@@ -37,7 +37,7 @@ pub enum GroupSelector {
     Home(NodeId),
 }
 
-tagged!(GroupSelector { 0 Group(a), 1 Home(a) });
+tagged!(GroupSelector { 0 Group(payload), 1 Home(payload) });
 
 /// See `ConfigChange` for the meaning of the payloads.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -55,19 +55,32 @@ pub enum ControllerCommand {
     Ready(GroupId),
     Leave(GroupSelector),
     Move(ShardId, GroupId),
-    NewDisk(NodeId, u64),
+    NewDisk {
+        node: NodeId,
+        disk_id: u64,
+    },
     Cancel(ShardId),
     Pause(ShardId),
     Resume(ShardId),
     Throttle(Option<u64>),
-    Split(Rc<str>, SplitCause),
+    Split {
+        key: Rc<str>,
+        cause: SplitCause,
+    },
     /// Merges the key's region into its left neighbour.
     Merge(Rc<str>),
     BalanceLoad(ShardId, GroupId, LoadStats),
-    BalanceSize(ShardId, GroupId, [u64; 2]),
+    BalanceSize {
+        shard: ShardId,
+        to: GroupId,
+        group_bytes: [u64; 2],
+    },
     Colocate(ShardId, GroupId),
     MoveReplica(GroupId, [NodeId; 2], MoveCause),
-    Drain(NodeId, bool),
+    Drain {
+        node: NodeId,
+        drained: bool,
+    },
     /// Moves the region that contains the key at apply time.
     MoveKey(Rc<str>, GroupId),
     /// Runs the inner command only if the epoch is still current.
@@ -78,24 +91,24 @@ pub enum ControllerCommand {
 
 tagged!(ControllerCommand {
     0 Join { selector, capacity, replicas, machines, zones },
-    1 Leave(a),
+    1 Leave(payload),
     2 Move(a, b),
-    3 Ready(a),
-    4 NewDisk(a, b),
-    5 Cancel(a),
-    6 Pause(a),
-    7 Resume(a),
-    8 Throttle(a),
-    9 Split(a, b),
-    10 Merge(a),
+    3 Ready(payload),
+    4 NewDisk { node, disk_id },
+    5 Cancel(payload),
+    6 Pause(payload),
+    7 Resume(payload),
+    8 Throttle(payload),
+    9 Split { key, cause },
+    10 Merge(payload),
     11 BalanceLoad(a, b, c),
     12 Colocate(a, b),
     13 MoveKey(a, b),
     14 IfEpoch(a, b),
     15 ForKey(a, b),
-    16 BalanceSize(a, b, c),
+    16 BalanceSize { shard, to, group_bytes },
     17 MoveReplica(a, b, c),
-    18 Drain(a, b),
+    18 Drain { node, drained },
 });
 
 /// Of two commands with the same subject, the one issued later wins.
@@ -143,9 +156,7 @@ impl ControllerError {
             Self::GroupNotReady => "the group has no leader yet",
             Self::InvalidBoundary => "no region can be split or merged at that key",
             Self::NotColocated => "the regions belong to different groups; move one of them first",
-            Self::HashSharded => {
-                "splits and merges require range sharding"
-            }
+            Self::HashSharded => "splits and merges require range sharding",
             Self::StaleEpoch => "the command is based on an outdated configuration",
             Self::NoMigration => "the shard has no migration to cancel",
             Self::Unchanged => "the setting is already in effect",
@@ -168,25 +179,25 @@ pub struct Controller {
 impl Controller {
     pub fn bootstrap(
         &mut self,
-        first: &Rc<Configuration>,
+        initial_config: &Rc<Configuration>,
     ) -> Result<Rc<Configuration>, ControllerError> {
         if !self.configurations.is_empty() {
             return Err(ControllerError::Duplicate);
         }
-        for group in first.groups.iter() {
+        for group in initial_config.groups.iter() {
             self.groups.insert(group.id, group.clone());
         }
-        self.configurations.push(first.clone());
-        Ok(first.clone())
+        self.configurations.push(initial_config.clone());
+        Ok(initial_config.clone())
     }
 
     #[must_use]
-    pub fn last(&self) -> Option<&Rc<Configuration>> {
+    pub fn latest_config(&self) -> Option<&Rc<Configuration>> {
         self.configurations.last()
     }
 
     #[must_use]
-    pub fn after(&self, epoch: u32) -> &[Rc<Configuration>] {
+    pub fn configs_after(&self, epoch: u32) -> &[Rc<Configuration>] {
         self.configurations.get(epoch as usize..).unwrap_or_default()
     }
 
@@ -196,10 +207,10 @@ impl Controller {
     }
 
     /// The subject of an operator command. IDs of such commands increase with time.
-    fn subject(&self, order: &ControllerCommand) -> Option<CommandSubject> {
-        match order {
-            ControllerCommand::Join { selector: which, .. } | ControllerCommand::Leave(which) => {
-                self.resolve_group(*which).map(CommandSubject::Group)
+    fn subject(&self, command: &ControllerCommand) -> Option<CommandSubject> {
+        match command {
+            ControllerCommand::Join { selector, .. } | ControllerCommand::Leave(selector) => {
+                self.resolve_group(*selector).map(CommandSubject::Group)
             }
             ControllerCommand::Move(shard, _) | ControllerCommand::Cancel(shard) => {
                 Some(CommandSubject::Shard(*shard))
@@ -208,14 +219,16 @@ impl Controller {
                 Some(CommandSubject::MigrationControl(Some(*shard)))
             }
             ControllerCommand::Throttle(_) => Some(CommandSubject::MigrationControl(None)),
-            ControllerCommand::Drain(machine, _) => Some(CommandSubject::Machine(*machine)),
-            ControllerCommand::Split(key, _) | ControllerCommand::Merge(key) => {
+            ControllerCommand::Drain { node: machine, .. } => {
+                Some(CommandSubject::Machine(*machine))
+            }
+            ControllerCommand::Split { key, .. } | ControllerCommand::Merge(key) => {
                 Some(CommandSubject::Key(key.clone()))
             }
             ControllerCommand::Ready(_)
-            | ControllerCommand::NewDisk(..)
+            | ControllerCommand::NewDisk { .. }
             | ControllerCommand::BalanceLoad(..)
-            | ControllerCommand::BalanceSize(..)
+            | ControllerCommand::BalanceSize { .. }
             | ControllerCommand::Colocate(..)
             | ControllerCommand::MoveReplica(..)
             | ControllerCommand::MoveKey(..)
@@ -228,137 +241,160 @@ impl Controller {
     #[cold]
     pub fn execute(
         &mut self,
-        number: u64,
+        command_id: u64,
         command: &ControllerCommand,
     ) -> Result<Rc<Configuration>, ControllerError> {
-        let last = self.last().cloned().ok_or(ControllerError::UnknownGroup)?;
-        if self.has_processed(number) {
+        let latest_config = self.latest_config().cloned().ok_or(ControllerError::UnknownGroup)?;
+        if self.has_processed(command_id) {
             return Err(ControllerError::Duplicate);
         }
         // IDs of automatic commands are hashes and carry no order.
         let is_automatic = matches!(command, ControllerCommand::IfEpoch(..));
         let command = match command {
-            ControllerCommand::IfEpoch(seen, command) if *seen == last.epoch => command,
+            ControllerCommand::IfEpoch(epoch, command) if *epoch == latest_config.epoch => command,
             ControllerCommand::IfEpoch(..) => {
-                self.processed.push(number);
+                self.processed.push(command_id);
                 return Err(ControllerError::StaleEpoch);
             }
             command => command,
         };
-        let command = &last.resolve_key(command);
-        if self.must_wait(&last, command) {
+        let command = &latest_config.resolve_key(command);
+        if self.must_wait(&latest_config, command) {
             return Err(ControllerError::GroupNotReady);
         }
-        self.processed.push(number);
+        self.processed.push(command_id);
         if self.configurations.len() >= MAX_CONFIGURATIONS {
             return Err(ControllerError::LimitReached);
         }
         if let Some(subject) = self.subject(command).filter(|_| !is_automatic) {
             // The command was delayed, for example by a partition.
-            if *self.latest_by_subject.entry(subject.clone()).or_default() > number {
+            if *self.latest_by_subject.entry(subject.clone()).or_default() > command_id {
                 return Err(ControllerError::Superseded);
             }
-            self.latest_by_subject.insert(subject, number);
+            self.latest_by_subject.insert(subject, command_id);
         }
-        let (mut regions, mut topology) = (last.regions.clone(), last.topology.clone());
+        let (mut regions, mut topology) =
+            (latest_config.regions.clone(), latest_config.topology.clone());
         let (reason, groups, owners) = match command {
-            ControllerCommand::Join { selector: which, capacity, replicas, machines, zones } => {
-                let group =
-                    self.register_group(&last, *which, *capacity, (*replicas, machines, zones))?;
+            ControllerCommand::Join { selector, capacity, replicas, machines, zones } => {
+                let group = self.register_group(
+                    &latest_config,
+                    *selector,
+                    *capacity,
+                    (*replicas, machines, zones),
+                )?;
                 topology.zones = zones.clone();
                 let id = group.id;
-                let mut groups = last.groups.to_vec();
+                let mut groups = latest_config.groups.to_vec();
                 groups.push(ReplicaGroup { capacity: 0, ..group });
-                (ConfigChange::Join(id), groups.into(), last.owners.clone())
+                (ConfigChange::Join(id), groups.into(), latest_config.owners.clone())
             }
             ControllerCommand::Ready(id) => {
                 let capacity = self.groups.get(id).map_or(0, |group| group.capacity);
-                let mut groups = last.groups.to_vec();
+                let mut groups = latest_config.groups.to_vec();
                 let is_pending = |group: &&mut ReplicaGroup| group.id == *id && group.capacity == 0;
                 groups
                     .iter_mut()
                     .find(is_pending)
                     .ok_or(ControllerError::AlreadyMember)?
                     .capacity = capacity;
-                let owners = self.rebalance_ready(&last, &groups);
+                let owners = self.rebalance_ready(&latest_config, &groups);
                 (ConfigChange::Ready(*id), groups.into(), owners)
             }
-            ControllerCommand::Leave(which) => {
-                let id = self.resolve_group(*which).filter(|id| last.group(*id).is_some());
+            ControllerCommand::Leave(selector) => {
+                let id =
+                    self.resolve_group(*selector).filter(|id| latest_config.group(*id).is_some());
                 let id = id.ok_or(ControllerError::UnknownGroup)?;
-                let rest = last.groups.iter().filter(|group| group.id != id);
+                let rest = latest_config.groups.iter().filter(|group| group.id != id);
                 let groups: Vec<ReplicaGroup> = rest.cloned().collect();
                 if groups.iter().all(|group| group.capacity == 0) {
                     return Err(ControllerError::LastGroup);
                 }
-                let owners = last.rebalanced(&groups);
+                let owners = latest_config.rebalanced(&groups);
                 (ConfigChange::Leave(id), groups.into(), owners)
             }
             ControllerCommand::Move(shard, to) => {
-                last.group(*to).ok_or(ControllerError::UnknownGroup)?;
-                if last.owner(*shard).is_none_or(|owner| owner == *to) {
+                latest_config.group(*to).ok_or(ControllerError::UnknownGroup)?;
+                if latest_config.owner(*shard).is_none_or(|owner| owner == *to) {
                     return Err(ControllerError::InvalidShard);
                 }
-                let mut owners = last.owners.to_vec();
+                let mut owners = latest_config.owners.to_vec();
                 owners[shard.index()] = Some(*to);
-                (ConfigChange::Move(*shard, *to), last.groups.clone(), owners.into())
+                (ConfigChange::Move(*shard, *to), latest_config.groups.clone(), owners.into())
             }
             ControllerCommand::Cancel(shard) => {
                 let previous_owner =
                     self.migration_source(*shard).ok_or(ControllerError::NoMigration)?;
-                last.group(previous_owner)
+                latest_config
+                    .group(previous_owner)
                     .filter(|it| it.capacity > 0)
                     .ok_or(ControllerError::UnknownGroup)?;
-                let mut owners = last.owners.to_vec();
+                let mut owners = latest_config.owners.to_vec();
                 owners[shard.index()] = Some(previous_owner);
-                (ConfigChange::Cancel(*shard, previous_owner), last.groups.clone(), owners.into())
+                (
+                    ConfigChange::Cancel(*shard, previous_owner),
+                    latest_config.groups.clone(),
+                    owners.into(),
+                )
             }
             ControllerCommand::Pause(shard) | ControllerCommand::Resume(shard)
-                if last.owner(*shard).is_none() =>
+                if latest_config.owner(*shard).is_none() =>
             {
                 return Err(ControllerError::InvalidShard);
             }
-            ControllerCommand::Pause(shard) => {
-                (ConfigChange::Pause(*shard), last.groups.clone(), last.owners.clone())
-            }
-            ControllerCommand::Resume(shard) => {
-                (ConfigChange::Resume(*shard), last.groups.clone(), last.owners.clone())
-            }
-            ControllerCommand::Throttle(limit) => {
-                (ConfigChange::Throttle(*limit), last.groups.clone(), last.owners.clone())
-            }
-            ControllerCommand::NewDisk(node, name) => {
-                (ConfigChange::NewDisk(*node, *name), last.groups.clone(), last.owners.clone())
-            }
-            ControllerCommand::Drain(machine, drains) => {
-                if topology.is_drained(*machine) == *drains {
+            ControllerCommand::Pause(shard) => (
+                ConfigChange::Pause(*shard),
+                latest_config.groups.clone(),
+                latest_config.owners.clone(),
+            ),
+            ControllerCommand::Resume(shard) => (
+                ConfigChange::Resume(*shard),
+                latest_config.groups.clone(),
+                latest_config.owners.clone(),
+            ),
+            ControllerCommand::Throttle(limit) => (
+                ConfigChange::Throttle(*limit),
+                latest_config.groups.clone(),
+                latest_config.owners.clone(),
+            ),
+            ControllerCommand::NewDisk { node, disk_id } => (
+                ConfigChange::NewDisk { node: *node, disk_id: *disk_id },
+                latest_config.groups.clone(),
+                latest_config.owners.clone(),
+            ),
+            ControllerCommand::Drain { node: machine, drained } => {
+                if topology.is_drained(*machine) == *drained {
                     return Err(ControllerError::Unchanged);
                 }
                 let others = topology.drained.iter().copied().filter(|it| it != machine);
-                topology.drained = others.chain(drains.then_some(*machine)).collect();
-                (ConfigChange::Drain(*machine, *drains), last.groups.clone(), last.owners.clone())
+                topology.drained = others.chain(drained.then_some(*machine)).collect();
+                (
+                    ConfigChange::Drain { node: *machine, drained: *drained },
+                    latest_config.groups.clone(),
+                    latest_config.owners.clone(),
+                )
             }
-            ControllerCommand::MoveReplica(id, nodes, seen) => (
-                ConfigChange::MoveReplica(*id, *nodes, *seen),
-                self.move_replica(&last, *id, *nodes)?,
-                last.owners.clone(),
+            ControllerCommand::MoveReplica(id, nodes, cause) => (
+                ConfigChange::MoveReplica(*id, *nodes, *cause),
+                self.move_replica(&latest_config, *id, *nodes)?,
+                latest_config.owners.clone(),
             ),
-            ControllerCommand::Split(..)
+            ControllerCommand::Split { .. }
             | ControllerCommand::Merge(_)
             | ControllerCommand::BalanceLoad(..)
-            | ControllerCommand::BalanceSize(..)
+            | ControllerCommand::BalanceSize { .. }
             | ControllerCommand::Colocate(..)
             | ControllerCommand::MoveKey(..)
             | ControllerCommand::ForKey(..)
             | ControllerCommand::IfEpoch(..) => {
-                let (reason, owners, table) = last.apply_region_command(command)?;
+                let (reason, owners, table) = latest_config.apply_region_command(command)?;
                 regions = table;
-                (reason, last.groups.clone(), owners)
+                (reason, latest_config.groups.clone(), owners)
             }
         };
-        let number = last.epoch + 1;
+        let epoch = latest_config.epoch + 1;
         let next =
-            Rc::new(Configuration { epoch: number, reason, owners, groups, regions, topology });
+            Rc::new(Configuration { epoch: epoch, reason, owners, groups, regions, topology });
         self.configurations.push(next.clone());
         Ok(next)
     }
@@ -366,26 +402,28 @@ impl Controller {
     /// Rebalances as if all groups were ready, but defers moves to those that are not.
     fn rebalance_ready(
         &self,
-        last: &Configuration,
+        latest_config: &Configuration,
         groups: &[ReplicaGroup],
     ) -> Rc<[Option<GroupId>]> {
-        let ready = |group: &ReplicaGroup| self.groups.get(&group.id).unwrap_or(group).clone();
-        let planned = last.rebalanced(&groups.iter().map(ready).collect::<Vec<_>>());
+        let with_full_capacity =
+            |group: &ReplicaGroup| self.groups.get(&group.id).unwrap_or(group).clone();
+        let planned =
+            latest_config.rebalanced(&groups.iter().map(with_full_capacity).collect::<Vec<_>>());
         let is_joining = |id| groups.iter().any(|it| Some(it.id) == id && it.capacity == 0);
         planned
             .iter()
-            .zip(&*last.owners)
+            .zip(&*latest_config.owners)
             .map(|(to, from)| if is_joining(*to) { *from } else { *to })
             .collect()
     }
 
     fn move_replica(
         &mut self,
-        last: &Configuration,
+        latest_config: &Configuration,
         id: GroupId,
         [from, to]: [NodeId; 2],
     ) -> Result<Rc<[ReplicaGroup]>, ControllerError> {
-        let mut groups = last.groups.to_vec();
+        let mut groups = latest_config.groups.to_vec();
         let group =
             groups.iter_mut().find(|it| it.id == id).ok_or(ControllerError::UnknownGroup)?;
         if !group.machines.contains(&from) || group.machines.contains(&to) {
@@ -393,8 +431,8 @@ impl Controller {
         }
         group.machines =
             group.machines.iter().map(|it| if *it == from { to } else { *it }).collect();
-        if let Some(known) = self.groups.get_mut(&id) {
-            known.machines = group.machines.clone();
+        if let Some(registered) = self.groups.get_mut(&id) {
+            registered.machines = group.machines.clone();
         }
         Ok(groups.into())
     }
@@ -413,7 +451,7 @@ impl Controller {
     /// Source of the shard's latest migration. A cancellation cannot itself be cancelled.
     fn migration_source(&self, shard: ShardId) -> Option<GroupId> {
         // Merged-away regions have no owner.
-        self.last()?.owner(shard)?;
+        self.latest_config()?.owner(shard)?;
         let move_config = last_move(&self.configurations, shard)?;
         if self.split_or_merged_since(shard, move_config.epoch) {
             return None;
@@ -423,38 +461,40 @@ impl Controller {
         before.owner(shard).filter(|_| !is_cancellation)
     }
 
-    fn must_wait(&self, last: &Configuration, order: &ControllerCommand) -> bool {
+    fn must_wait(&self, latest_config: &Configuration, command: &ControllerCommand) -> bool {
         let is_joining = |group: &ReplicaGroup| group.capacity == 0;
-        match order {
+        match command {
             ControllerCommand::Move(_, to) | ControllerCommand::MoveKey(_, to) => {
-                last.group(*to).is_some_and(is_joining)
+                latest_config.group(*to).is_some_and(is_joining)
             }
-            ControllerCommand::Leave(which) => {
-                let id = self.resolve_group(*which).filter(|id| last.group(*id).is_some());
-                let mut rest = last.groups.iter().filter(|group| Some(group.id) != id).peekable();
+            ControllerCommand::Leave(selector) => {
+                let id =
+                    self.resolve_group(*selector).filter(|id| latest_config.group(*id).is_some());
+                let mut rest =
+                    latest_config.groups.iter().filter(|group| Some(group.id) != id).peekable();
                 id.is_some() && rest.peek().is_some() && rest.all(is_joining)
             }
             ControllerCommand::Join { .. }
             | ControllerCommand::Ready(_)
-            | ControllerCommand::NewDisk(..)
+            | ControllerCommand::NewDisk { .. }
             | ControllerCommand::Cancel(_)
             | ControllerCommand::Pause(_)
             | ControllerCommand::Resume(_)
             | ControllerCommand::Throttle(_)
-            | ControllerCommand::Split(..)
+            | ControllerCommand::Split { .. }
             | ControllerCommand::Merge(_)
             | ControllerCommand::BalanceLoad(..)
-            | ControllerCommand::BalanceSize(..)
+            | ControllerCommand::BalanceSize { .. }
             | ControllerCommand::Colocate(..)
             | ControllerCommand::MoveReplica(..)
-            | ControllerCommand::Drain(..)
+            | ControllerCommand::Drain { .. }
             | ControllerCommand::ForKey(..)
             | ControllerCommand::IfEpoch(..) => false,
         }
     }
 
-    fn resolve_group(&self, which: GroupSelector) -> Option<GroupId> {
-        match which {
+    fn resolve_group(&self, selector: GroupSelector) -> Option<GroupId> {
+        match selector {
             GroupSelector::Group(id) => Some(id),
             GroupSelector::Home(home) => {
                 self.groups.values().find(|group| group.home == Some(home)).map(|group| group.id)
@@ -465,17 +505,17 @@ impl Controller {
     /// A returning group keeps its previous replica placement.
     fn register_group(
         &mut self,
-        last: &Configuration,
-        which: GroupSelector,
+        latest_config: &Configuration,
+        selector: GroupSelector,
         capacity: u32,
         (replicas, machines, zones): (u32, &[NodeId], &FailureDomains),
     ) -> Result<ReplicaGroup, ControllerError> {
-        let known = self.resolve_group(which).and_then(|id| self.groups.get(&id)).cloned();
-        if let Some(known) = known {
-            return match last.group(known.id) {
+        let registered = self.resolve_group(selector).and_then(|id| self.groups.get(&id)).cloned();
+        if let Some(registered) = registered {
+            return match latest_config.group(registered.id) {
                 Some(_) => Err(ControllerError::AlreadyMember),
                 None => {
-                    let group = ReplicaGroup { capacity, ..known };
+                    let group = ReplicaGroup { capacity, ..registered };
                     self.groups.insert(group.id, group.clone());
                     Ok(group)
                 }
@@ -484,7 +524,7 @@ impl Controller {
         if self.groups.len() >= MAX_GROUPS || machines.is_empty() {
             return Err(ControllerError::LimitReached);
         }
-        let (id, home) = match which {
+        let (id, home) = match selector {
             GroupSelector::Group(id) => (id, None),
             GroupSelector::Home(home) => {
                 let highest = self.groups.keys().map(|id| id.0).max().unwrap_or(0);
@@ -494,9 +534,9 @@ impl Controller {
         let load =
             |machine| self.groups.values().filter(|it| it.machines.contains(&machine)).count();
         let count = replicas.max(1) as usize;
-        let free: Vec<NodeId> =
-            machines.iter().copied().filter(|it| !last.topology.is_drained(*it)).collect();
-        let machines = if free.len() < count { machines } else { &free };
+        let undrained: Vec<NodeId> =
+            machines.iter().copied().filter(|it| !latest_config.topology.is_drained(*it)).collect();
+        let machines = if undrained.len() < count { machines } else { &undrained };
         let machines = zones.place_replicas(count, machines, home, &load).into();
         let group = ReplicaGroup { id, capacity, machines, home };
         self.groups.insert(id, group.clone());

@@ -55,8 +55,8 @@ impl Hash for ClientRequest {
         if let Some(region) = self.region {
             region.hash(state);
         }
-        if let Some(at) = self.timestamp {
-            at.hash(state);
+        if let Some(timestamp) = self.timestamp {
+            timestamp.hash(state);
         }
         if let Some(step) = &self.step {
             step.hash(state);
@@ -145,22 +145,28 @@ impl ShardData {
     /// The next batch of about `max_bytes` after the cursor, and the advanced cursor. `None` if the
     /// cursor is ahead of this replica.
     #[must_use]
-    pub fn next_batch(&self, copy: &CopyCursor, max_bytes: u64) -> Option<(Vec<Item>, CopyCursor)> {
-        if copy.upto_version > self.version {
+    pub fn next_batch(
+        &self,
+        cursor: &CopyCursor,
+        max_bytes: u64,
+    ) -> Option<(Vec<Item>, CopyCursor)> {
+        if cursor.to_version > self.version {
             return None;
         }
-        let upto = if copy.last_key.is_some() { copy.upto_version } else { self.version };
-        let passed = |item: &Item| copy.last_key.as_ref().is_some_and(|cursor| item.key <= *cursor);
+        let to_version = if cursor.last_key.is_some() { cursor.to_version } else { self.version };
+        let is_copied =
+            |item: &Item| cursor.last_key.as_ref().is_some_and(|last_key| item.key <= *last_key);
         let (mut items, mut bytes): (Vec<Item>, u64) = (Vec::new(), 0);
-        for item in self.items().filter(|it| it.version.0 >= copy.from_version && !passed(it)) {
+        for item in self.items().filter(|it| it.version.0 >= cursor.from_version && !is_copied(it))
+        {
             // Never split the versions of one key across batches.
-            let versions = self.versions(item).filter(|it| it.version.0 >= copy.from_version);
+            let versions = self.versions(item).filter(|it| it.version.0 >= cursor.from_version);
             let size: u64 = versions.clone().map(Item::bytes).sum();
             if !items.is_empty() && bytes + size > max_bytes {
-                let cursor = items.last().map(|last| last.key.clone());
+                let last_key = items.last().map(|last| last.key.clone());
                 return Some((
                     items,
-                    CopyCursor { upto_version: upto, last_key: cursor, ..copy.clone() },
+                    CopyCursor { to_version: to_version, last_key: last_key, ..cursor.clone() },
                 ));
             }
             bytes += size;
@@ -169,11 +175,11 @@ impl ShardData {
         Some((
             items,
             CopyCursor {
-                round: copy.round + 1,
-                from_version: upto + 1,
-                upto_version: upto,
+                round: cursor.round + 1,
+                from_version: to_version + 1,
+                to_version: to_version,
                 last_key: None,
-                ..*copy
+                ..*cursor
             },
         ))
     }
@@ -220,7 +226,7 @@ impl ShardData {
         ExecResult::Executed(outcome)
     }
 
-    fn execute(&mut self, op: &Op, at: Option<MvccTimestamp>) -> Outcome {
+    fn execute(&mut self, op: &Op, timestamp: Option<MvccTimestamp>) -> Outcome {
         let item = self.items.get(&op.key);
         let item = item.filter(|item| item.value != Value::Tombstone);
         let current = item.map(|item| &item.value);
@@ -230,14 +236,14 @@ impl ShardData {
         let Some(value) = op.new_value(current) else {
             return item.map_or(Outcome::Absent, |item| Outcome::Found(item.clone()));
         };
-        Outcome::Written(self.write(&op.key, value, at))
+        Outcome::Written(self.write(&op.key, value, timestamp))
     }
 
     /// Writes the key's next version. With MVCC, `timestamp` is the leader's clock.
-    fn write(&mut self, key: &Key, value: Value, at: Option<MvccTimestamp>) -> Rc<Item> {
-        self.version = at.map_or(self.version + 1, |now| self.next_version(now));
+    fn write(&mut self, key: &Key, value: Value, timestamp: Option<MvccTimestamp>) -> Rc<Item> {
+        self.version = timestamp.map_or(self.version + 1, |now| self.next_version(now));
         let item = Rc::new(Item { key: key.clone(), version: Version(self.version), value });
-        if let Some(older) = self.put(item.clone()).filter(|_| at.is_some()) {
+        if let Some(older) = self.put(item.clone()).filter(|_| timestamp.is_some()) {
             self.retain_version(Rc::unwrap_or_clone(older));
         }
         item
@@ -260,13 +266,13 @@ mod tests {
 
     fn request(
         op: u32,
-        verb: OpKind,
+        kind: OpKind,
         value: Option<&str>,
         expected: Option<&str>,
     ) -> ClientRequest {
         let text = |value: &str| Value::Text(value.into());
         let operation =
-            Op { verb, key: Key::new("x"), value: value.map(text), expected: expected.map(text) };
+            Op { kind, key: Key::new("x"), value: value.map(text), expected: expected.map(text) };
         ClientRequest { client: 1, op, operation, region: None, timestamp: None, step: None }
     }
 
@@ -289,8 +295,8 @@ mod tests {
     #[test]
     fn cas_handles_absent_key() {
         let mut data = ShardData::default();
-        let differs = data.apply(&request(1, OpKind::Cas, Some("b"), Some("a")));
-        assert_eq!(differs, ExecResult::Executed(Outcome::CasMismatch(Value::Tombstone)));
+        let mismatch = data.apply(&request(1, OpKind::Cas, Some("b"), Some("a")));
+        assert_eq!(mismatch, ExecResult::Executed(Outcome::CasMismatch(Value::Tombstone)));
         assert!(matches!(
             data.apply(&request(2, OpKind::Cas, Some("b"), None)),
             ExecResult::Executed(Outcome::Written(_))

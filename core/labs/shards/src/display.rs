@@ -26,18 +26,18 @@ pub fn group_name(id: GroupId) -> String {
 }
 
 #[must_use]
-pub fn reason(config: &Configuration, nodes: &NodeTable) -> String {
+pub fn config_change(config: &Configuration, nodes: &NodeTable) -> String {
     match config.reason {
-        ConfigChange::Split(old, new, cause) => {
-            let first = config.regions.as_ref().and_then(|it| it.bounds(new));
-            let at = first.map_or_else(String::new, |(key, _)| format!(" at {key}"));
-            format!("split s{}{at}, creating s{}{}", old.0, new.0, split_cause(cause))
+        ConfigChange::Split { left: old, right: new, cause } => {
+            let bounds = config.regions.as_ref().and_then(|it| it.bounds(new));
+            let at_key = bounds.map_or_else(String::new, |(key, _)| format!(" at {key}"));
+            format!("split s{}{at_key}, creating s{}{}", old.0, new.0, split_cause(cause))
         }
-        ConfigChange::Merge(left, absorbed) => format!("merge s{} into s{}", absorbed.0, left.0),
+        ConfigChange::Merge { left, absorbed } => format!("merge s{} into s{}", absorbed.0, left.0),
         ConfigChange::BalanceLoad(shard, to, stats) => {
             format!("move s{} to {}: {}", shard.0, group_name(to), format_load(&stats))
         }
-        ConfigChange::BalanceSize(shard, to, sizes) => {
+        ConfigChange::BalanceSize { shard, to, group_bytes: sizes } => {
             let [source_size, target_size] =
                 sizes.map(|it| shardlab_base::number::Number::bytes(it).format());
             format!(
@@ -49,31 +49,31 @@ pub fn reason(config: &Configuration, nodes: &NodeTable) -> String {
         ConfigChange::Colocate(shard, to) => {
             format!("move s{} to {} to merge it with its neighbour", shard.0, group_name(to))
         }
-        ConfigChange::MoveReplica(id, [from, to], stats) => {
+        ConfigChange::MoveReplica(id, [from, to], cause) => {
             format!(
                 "move a replica of {} from {} to {}: {}",
                 group_name(id),
                 nodes.name(from),
                 nodes.name(to),
-                move_cause(&stats)
+                move_cause(&cause)
             )
         }
-        ConfigChange::Drain(node, true) => {
+        ConfigChange::Drain { node, drained: true } => {
             format!("drain {}", nodes.name(node))
         }
-        ConfigChange::Drain(node, false) => format!("undrain {}", nodes.name(node)),
+        ConfigChange::Drain { node, drained: false } => format!("undrain {}", nodes.name(node)),
         ConfigChange::Initial => String::from("initial configuration"),
         ConfigChange::Join(id) => format!("{} joins", group_name(id)),
         ConfigChange::Ready(id) => format!("{} is ready to receive shards", group_name(id)),
         ConfigChange::Leave(id) => format!("{} leaves", group_name(id)),
         ConfigChange::Move(shard, to) => format!("move s{} to {}", shard.0, group_name(to)),
-        ConfigChange::Cancel(shard, back) => {
-            format!("cancel the migration of s{}, which stays on {}", shard.0, group_name(back))
+        ConfigChange::Cancel(shard, source) => {
+            format!("cancel the migration of s{}, which stays on {}", shard.0, group_name(source))
         }
         ConfigChange::Pause(shard) => format!("pause the migration of s{}", shard.0),
         ConfigChange::Resume(shard) => format!("resume the migration of s{}", shard.0),
         ConfigChange::Throttle(limit) => rate_limit(limit),
-        ConfigChange::NewDisk(node, _) => {
+        ConfigChange::NewDisk { node, .. } => {
             format!("{} restarted with an empty disk", nodes.name(node))
         }
     }
@@ -101,28 +101,26 @@ fn split_cause(cause: SplitCause) -> String {
 #[must_use]
 pub fn hold_reason(hold_reason: &HoldReason) -> String {
     match hold_reason {
-        HoldReason::Unsplittable(shard, why) => {
-            format!("s{} is hot but cannot be split: {}", shard.0, why.message())
+        HoldReason::Unsplittable(shard, cause) => {
+            format!("s{} is hot but cannot be split: {}", shard.0, cause.message())
         }
-        HoldReason::MergeBlocked(why) => {
-            format!("adjacent small regions are not merged: {}", why.message())
+        HoldReason::MergeBlocked(cause) => {
+            format!("adjacent small regions are not merged: {}", cause.message())
         }
-        HoldReason::NodeBalance(true) => {
+        HoldReason::NodeBalance { is_balanced: true } => {
             String::from("no moves needed: nodes are balanced")
         }
-        HoldReason::NodeBalance(false) => String::from(
-            "nodes are imbalanced, but no leader transfer or replica move would help",
-        ),
+        HoldReason::NodeBalance { is_balanced: false } => {
+            String::from("nodes are imbalanced, but no leader transfer or replica move would help")
+        }
         HoldReason::DrainBlocked(id) => format!(
             "a replica of {} remains on a drained node: no replacement node is available",
             group_name(*id)
         ),
-        HoldReason::Balanced => {
-            String::from("no moves needed: groups are balanced")
+        HoldReason::Balanced => String::from("no moves needed: groups are balanced"),
+        HoldReason::NoImprovement => {
+            String::from("groups are imbalanced, but no shard move would help")
         }
-        HoldReason::NoImprovement => String::from(
-            "groups are imbalanced, but no shard move would help",
-        ),
     }
 }
 
@@ -136,23 +134,26 @@ fn rate_limit(limit: Option<u64>) -> String {
 }
 
 fn op(op: &Op) -> String {
-    let value = op.value.as_ref().filter(|_| op.verb != OpKind::Delete);
+    let value = op.value.as_ref().filter(|_| op.kind != OpKind::Delete);
     let value = value.map_or_else(String::new, |value| format!(" {}", value.format()));
-    format!("{} {}{value}", op.verb.keyword(), op.key.text())
+    format!("{} {}{value}", op.kind.keyword(), op.key.text())
 }
 
 fn chunk_summary(chunk: &super::chunk::MigrationChunk) -> String {
     match (chunk.key_count(), chunk.items.len() as u64) {
         _ if chunk.clients.is_some() => String::from("a batch of per-client state"),
-        (keys, all) if keys == all => pluralize(keys, "key"),
-        (keys, all) => format!("{all} versions of {}", pluralize(keys, "key")),
+        (keys, versions) if keys == versions => pluralize(keys, "key"),
+        (keys, versions) => format!("{versions} versions of {}", pluralize(keys, "key")),
     }
 }
 
 fn snapshot(read: &SnapshotRead) -> String {
     match &read.outcome {
         Outcome::Refused => {
-            format!("snapshot too old, versions before {} were garbage-collected", read.horizon.to_duration())
+            format!(
+                "snapshot too old, versions before {} were garbage-collected",
+                read.horizon.to_duration()
+            )
         }
         outcome => format_outcome(outcome),
     }
@@ -163,11 +164,11 @@ pub fn message(message: &Message, nodes: &NodeTable) -> String {
     let kind = message.kind();
     match message {
         Message::Raft(envelope) => {
-            self::message(&Message::Label(EnvelopeSummary::of(envelope, 0)), nodes)
+            self::message(&Message::RaftSummary(EnvelopeSummary::of(envelope, 0)), nodes)
         }
-        Message::Label(label) => {
+        Message::RaftSummary(summary) => {
             let mut groups: Vec<String> = Vec::new();
-            for id in label.groups() {
+            for id in summary.groups() {
                 let name = group_name(*id);
                 if !groups.contains(&name) {
                     groups.push(name);
@@ -178,23 +179,28 @@ pub fn message(message: &Message, nodes: &NodeTable) -> String {
                 false => format!("{kind}: {}", groups.join(" ")),
             }
         }
-        Message::Request(id, call) => match call.timestamp {
+        Message::Request(id, request) => match request.timestamp {
             Some(at) => {
-                format!("{}: {} as of {}", group_name(*id), op(&call.operation), at.to_duration())
+                format!(
+                    "{}: {} as of {}",
+                    group_name(*id),
+                    op(&request.operation),
+                    at.to_duration()
+                )
             }
-            None => format!("{}: {}", group_name(*id), locks::request(call)),
+            None => format!("{}: {}", group_name(*id), locks::request(request)),
         },
-        Message::Forward(it) => {
+        Message::Forward(forwarded) => {
             format!(
                 "{}, for {}: {}",
-                group_name(it.group),
-                nodes.name(it.client),
-                locks::request(&it.request)
+                group_name(forwarded.group),
+                nodes.name(forwarded.client),
+                locks::request(&forwarded.request)
             )
         }
         Message::Response { outcome, .. } => format_outcome(outcome),
-        Message::TxnResponse(it) => locks::status(it),
-        Message::Locked(_, key) => format!("{} is locked by another transaction", key.text()),
+        Message::TxnResponse(result) => locks::status(result),
+        Message::Locked { key, .. } => format!("{} is locked by another transaction", key.text()),
         Message::NotLeader { group: id, leader, .. } | Message::Redirect { group: id, leader } => {
             match leader {
                 Some(leader) => format!("{} leads {}", nodes.name(*leader), group_name(*id)),
@@ -207,34 +213,36 @@ pub fn message(message: &Message, nodes: &NodeTable) -> String {
         Message::GetConfigurations { after, .. } => {
             format!("get configurations after {after}")
         }
-        Message::Controller(_, command) => controller_command(command),
-        Message::Configurations(list) => match list.last() {
+        Message::Controller { command, .. } => controller_command(command),
+        Message::Configurations(items) => match items.last() {
             Some(last) => configured(last, nodes),
             None => String::from("no newer configuration"),
         },
-        Message::Chunk(it) if it.is_dual_write => {
-            let keys = it.items.iter().map(|item| item.key.text().into());
+        Message::Chunk(chunk) if chunk.is_dual_write => {
+            let keys = chunk.items.iter().map(|item| item.key.text().into());
             let keys: Vec<String> = keys.collect();
             format!(
                 "dual write of {} in s{} to {}",
                 keys.join(" "),
-                it.shard.0,
-                group_name(it.to)
+                chunk.shard.0,
+                group_name(chunk.to)
             )
         }
-        Message::Chunk(it) if it.is_probe() => format!("get the copy progress of s{}", it.shard.0),
-        Message::Chunk(it) => {
+        Message::Chunk(chunk) if chunk.is_probe() => {
+            format!("get the copy progress of s{}", chunk.shard.0)
+        }
+        Message::Chunk(chunk) => {
             format!(
                 "s{} for {}: {}, {} B",
-                it.shard.0,
-                group_name(it.to),
-                chunk_summary(it),
-                it.bytes()
+                chunk.shard.0,
+                group_name(chunk.to),
+                chunk_summary(chunk),
+                chunk.bytes()
             )
         }
         Message::ChunkAck { shard, cursor, .. } => match &cursor.last_key {
             Some(key) => format!("s{} copied up to key {}", shard.0, key.text()),
-            None => format!("s{} copied up to version {}", shard.0, cursor.upto_version),
+            None => format!("s{} copied up to version {}", shard.0, cursor.to_version),
         },
         Message::DualWriteAck { shard, version, .. } => {
             format!("dual write committed: version {version} of s{}", shard.0)
@@ -246,8 +254,8 @@ pub fn message(message: &Message, nodes: &NodeTable) -> String {
         Message::MigrationAborted { shard, epoch, .. } => {
             format!("migration of s{} aborted (configuration {epoch})", shard.0)
         }
-        Message::GetLoad(_) => String::from("get shard sizes and load"),
-        Message::Idle => String::from("no load to report: not the leader of any group"),
+        Message::GetLoad { .. } => String::from("get shard sizes and load"),
+        Message::NoLoadReport => String::from("no load to report: not the leader of any group"),
         Message::TransferLeader(id, _) => format!("transfer leadership of {}", group_name(*id)),
         Message::CheckMembership(id) => format!("check membership in {}", group_name(*id)),
         Message::RemoveReplica(id, _) => format!("remove the replica of {}", group_name(*id)),
@@ -265,11 +273,11 @@ pub fn message(message: &Message, nodes: &NodeTable) -> String {
 pub fn timer(timer: Timer) -> &'static str {
     match timer {
         Timer::Raft(_) => "Raft timer",
-        Timer::Work => "run the next queued task",
+        Timer::RunTask => "run the next queued task",
         Timer::Poll => "poll for configurations",
         Timer::Throttle => "resume throttled migrations",
         Timer::Retry => "retry a rejected request",
-        Timer::Next => "start the next operation",
+        Timer::NextOperation => "start the next operation",
         Timer::Timeout(_) => "request timeout",
     }
 }
@@ -277,12 +285,16 @@ pub fn timer(timer: Timer) -> &'static str {
 #[must_use]
 pub fn request(request: &Request) -> String {
     match request {
-        Request::Execute(it) => op(it),
-        Request::Transaction(it) => format!("{} and {}", op(&it[0]), op(&it[1])),
-        Request::SnapshotRead(it, ago) => format!("{} as of {ago} ago", op(it)),
+        Request::Execute(operation) => op(operation),
+        Request::Transaction(operations) => {
+            format!("{} and {}", op(&operations[0]), op(&operations[1]))
+        }
+        Request::SnapshotRead(operation, staleness) => {
+            format!("{} as of {staleness} ago", op(operation))
+        }
         Request::SetWorkload(Some(_)) => String::from("start workload"),
         Request::SetWorkload(None) => String::from("stop workload"),
-        Request::Controller(_, command) => controller_command(command),
+        Request::Controller { command, .. } => controller_command(command),
     }
 }
 
@@ -295,25 +307,31 @@ fn controller_command(command: &ControllerCommand) -> String {
         ControllerCommand::Pause(shard) => format!("pause the migration of s{}", shard.0),
         ControllerCommand::Resume(shard) => format!("resume the migration of s{}", shard.0),
         ControllerCommand::Throttle(limit) => rate_limit(*limit),
-        ControllerCommand::Drain(_, true) => String::from("drain a node"),
-        ControllerCommand::Drain(_, false) => String::from("undrain a node"),
-        ControllerCommand::NewDisk(..) => String::from("register a replacement disk"),
-        ControllerCommand::Split(key, _) => format!("split a region at {key}"),
+        ControllerCommand::Drain { drained: true, .. } => String::from("drain a node"),
+        ControllerCommand::Drain { drained: false, .. } => String::from("undrain a node"),
+        ControllerCommand::NewDisk { .. } => String::from("register a replacement disk"),
+        ControllerCommand::Split { key, .. } => format!("split a region at {key}"),
         ControllerCommand::IfEpoch(_, command) => controller_command(command),
         ControllerCommand::ForKey(key, command) => match &**command {
-            ControllerCommand::Cancel(_) => format!("cancel the migration of the region containing {key}"),
+            ControllerCommand::Cancel(_) => {
+                format!("cancel the migration of the region containing {key}")
+            }
             ControllerCommand::Pause(_) => {
                 format!("pause the migration of the region containing {key}")
             }
-            ControllerCommand::Resume(_) => format!("resume the migration of the region containing {key}"),
+            ControllerCommand::Resume(_) => {
+                format!("resume the migration of the region containing {key}")
+            }
             other => controller_command(other),
         },
         ControllerCommand::MoveKey(key, to) => {
             format!("move the region containing {key} to {}", group_name(*to))
         }
-        ControllerCommand::Merge(key) => format!("merge the region containing {key} into its left neighbour"),
+        ControllerCommand::Merge(key) => {
+            format!("merge the region containing {key} into its left neighbour")
+        }
         ControllerCommand::BalanceLoad(shard, to, _)
-        | ControllerCommand::BalanceSize(shard, to, _)
+        | ControllerCommand::BalanceSize { shard, to, .. }
         | ControllerCommand::Colocate(shard, to) => {
             format!("move s{} to {}", shard.0, group_name(*to))
         }
@@ -322,22 +340,24 @@ fn controller_command(command: &ControllerCommand) -> String {
     }
 }
 
-fn shards(list: impl Iterator<Item = ShardId>) -> String {
-    let names: Vec<String> = list.map(|shard| format!("s{}", shard.0)).collect();
+fn shards(items: impl Iterator<Item = ShardId>) -> String {
+    let names: Vec<String> = items.map(|shard| format!("s{}", shard.0)).collect();
     names.join(" ")
 }
 
 fn configured(next: &Configuration, nodes: &NodeTable) -> String {
-    format!("configuration {}: {}", next.epoch, reason(next, nodes))
+    format!("configuration {}: {}", next.epoch, config_change(next, nodes))
 }
 
-fn adopted(id: GroupId, it: &ConfigTransition) -> String {
-    let mut text = format!("{} adopts configuration {}", group_name(id), it.configuration.epoch);
-    if !it.outgoing.is_empty() {
-        text += &format!(", hands off {}", shards(it.outgoing.iter().map(|(shard, _)| *shard)));
+fn adopted(id: GroupId, transition: &ConfigTransition) -> String {
+    let mut text =
+        format!("{} adopts configuration {}", group_name(id), transition.configuration.epoch);
+    if !transition.outgoing.is_empty() {
+        text +=
+            &format!(", hands off {}", shards(transition.outgoing.iter().map(|(shard, _)| *shard)));
     }
-    if !it.awaited.is_empty() {
-        text += &format!(", awaits {}", shards(it.awaited.iter().map(|(shard, _)| *shard)));
+    if !transition.awaited.is_empty() {
+        text += &format!(", awaits {}", shards(transition.awaited.iter().map(|(shard, _)| *shard)));
     }
     text
 }
@@ -375,33 +395,40 @@ pub fn event(event: &ShardEvent, nodes: &NodeTable) -> EventDescription {
                 format!("write of {} is paused until the cutover of s{}", key.text(), shard.0);
             (TimelineLane::Network, "paused", text)
         }
-        ShardEvent::MigrationStarted(it) => (
+        ShardEvent::MigrationStarted(chunk) => (
             TimelineLane::Protocol,
             "shard-sent",
-            format!("{} sends s{} to {}", group_name(it.from), it.shard.0, group_name(it.to)),
+            format!(
+                "{} sends s{} to {}",
+                group_name(chunk.from),
+                chunk.shard.0,
+                group_name(chunk.to)
+            ),
         ),
-        ShardEvent::LeaderTransfer(it) => {
-            let ((step, stats), name) = (&**it, |node| nodes.name(node));
+        ShardEvent::LeaderTransfer(transfer) => {
+            let ((step, cause), name) = (&**transfer, |node| nodes.name(node));
             let text = format!(
                 "transfers leadership of {} to {} from {}: {}",
                 group_name(step.region),
                 name(step.to),
                 name(step.from),
-                move_cause(stats)
+                move_cause(cause)
             );
             (TimelineLane::Protocol, "leader-transfer", text)
         }
         ShardEvent::Forwarded { shard, key, to } => {
             let text = match to {
-                Some(to) => format!("forwards the request for {} to {}", key.text(), group_name(*to)),
+                Some(to) => {
+                    format!("forwards the request for {} to {}", key.text(), group_name(*to))
+                }
                 None => format!("holds the request for {} until s{} arrives", key.text(), shard.0),
             };
             (TimelineLane::Network, "forwarded", text)
         }
-        ShardEvent::FutureRead(by) => (
+        ShardEvent::FutureRead(offset) => (
             TimelineLane::Protocol,
             "refused",
-            format!("rejects a read whose timestamp is {by} ahead of the local clock"),
+            format!("rejects a read whose timestamp is {offset} ahead of the local clock"),
         ),
         ShardEvent::ReplicaRemoved(id) => (
             TimelineLane::Protocol,
@@ -409,8 +436,8 @@ pub fn event(event: &ShardEvent, nodes: &NodeTable) -> EventDescription {
             format!("deletes its replica of {}", group_name(*id)),
         ),
         ShardEvent::PlannerIdle(hold_reasons) => {
-            let all: Vec<String> = hold_reasons.iter().map(hold_reason).collect();
-            (TimelineLane::Protocol, "planner-idle", all.join("; "))
+            let reasons: Vec<String> = hold_reasons.iter().map(hold_reason).collect();
+            (TimelineLane::Protocol, "planner-idle", reasons.join("; "))
         }
         ShardEvent::Applied { group: id, result, .. } => applied(*id, result, nodes),
     };
@@ -424,14 +451,15 @@ pub fn event(event: &ShardEvent, nodes: &NodeTable) -> EventDescription {
 }
 
 /// The event kind and text, if the transition splits or merges one of the group's regions.
-fn split_or_merge(it: &ConfigTransition) -> Option<(&'static str, String)> {
-    match it.configuration.reason {
-        ConfigChange::Split(old, new, _) if it.started.contains(&new) => {
+fn split_or_merge(transition: &ConfigTransition) -> Option<(&'static str, String)> {
+    match transition.configuration.reason {
+        ConfigChange::Split { left: old, right: new, .. } if transition.started.contains(&new) => {
             Some(("region-split", format!("s{} splits into s{} and s{}", old.0, old.0, new.0)))
         }
-        ConfigChange::Merge(left, absorbed) if it.stopped.contains(&absorbed) => {
-            Some(("region-merged", format!("s{} and s{} merge into s{}", left.0, absorbed.0, left.0)))
-        }
+        ConfigChange::Merge { left, absorbed } if transition.stopped.contains(&absorbed) => Some((
+            "region-merged",
+            format!("s{} and s{} merge into s{}", left.0, absorbed.0, left.0),
+        )),
         _ => None,
     }
 }
@@ -449,17 +477,17 @@ fn applied(
         ApplyResult::Configured(next) => {
             (TimelineLane::Protocol, "configured", configured(next, nodes))
         }
-        ApplyResult::Rejected(command, why) => {
-            let why = match (&**command, why) {
+        ApplyResult::Rejected(command, cause) => {
+            let cause = match (&**command, cause) {
                 (
                     ControllerCommand::Leave(GroupSelector::Home(_)),
                     ControllerError::UnknownGroup,
                 ) => {
                     "the node has no group of its own; name a group (`leave g1`) or drain the node"
                 }
-                _ => why.message(),
+                _ => cause.message(),
             };
-            let text = format!("rejects \"{}\": {why}", controller_command(command));
+            let text = format!("rejects \"{}\": {cause}", controller_command(command));
             (TimelineLane::Protocol, "refused", text)
         }
         ApplyResult::Bootstrapped(_) => {
@@ -473,28 +501,28 @@ fn applied(
             let text = format!("{}, s{}: {}", group_name(id), shard.0, format_outcome(outcome));
             (TimelineLane::Network, "applied", text)
         }
-        ApplyResult::Read(it) => {
+        ApplyResult::Read(read) => {
             let (lane, at) = (
-                if it.outcome == Outcome::Refused {
+                if read.outcome == Outcome::Refused {
                     TimelineLane::Protocol
                 } else {
                     TimelineLane::Network
                 },
-                it.at.to_duration(),
+                read.read_ts.to_duration(),
             );
             (
                 lane,
                 "applied",
-                format!("{}, s{} as of {at}: {}", group_name(id), it.shard.0, snapshot(it)),
+                format!("{}, s{} as of {at}: {}", group_name(id), read.shard.0, snapshot(read)),
             )
         }
-        ApplyResult::TxnStep(it) => locks::applied(&group_name(id), it),
+        ApplyResult::TxnStep(step) => locks::applied(&group_name(id), step),
         ApplyResult::Locked(lock) => (
             TimelineLane::Network,
             "locked",
             format!("{}: a request is blocked by the lock on {}", group_name(id), lock.key.text()),
         ),
-        ApplyResult::Collected(horizon, count) => {
+        ApplyResult::Collected { horizon, dropped_versions: count } => {
             let (versions, horizon) = (pluralize(*count, "old version"), horizon.to_duration());
             (
                 TimelineLane::Network,
@@ -507,42 +535,46 @@ fn applied(
             "not-served",
             format!("{} does not serve s{}", group_name(id), shard.0),
         ),
-        ApplyResult::Adopted(it) => match split_or_merge(it) {
+        ApplyResult::Adopted(transition) => match split_or_merge(transition) {
             Some((keyword, text)) => {
                 (TimelineLane::Protocol, keyword, format!("{}: {text}", group_name(id)))
             }
-            None => (TimelineLane::Protocol, "adopted", adopted(id, it)),
+            None => (TimelineLane::Protocol, "adopted", adopted(id, transition)),
         },
-        ApplyResult::Installed(it) => {
-            let text = format!("{} installs s{}", group_name(id), it.chunk.shard.0);
+        ApplyResult::Installed(installed) => {
+            let text = format!("{} installs s{}", group_name(id), installed.chunk.shard.0);
             (TimelineLane::Protocol, "shard-installed", text)
         }
-        ApplyResult::Copied(it) => {
-            let text = format!("{} copies s{}: {}", group_name(id), it.shard.0, chunk_summary(it));
+        ApplyResult::Copied(chunk) => {
+            let text =
+                format!("{} copies s{}: {}", group_name(id), chunk.shard.0, chunk_summary(chunk));
             (TimelineLane::Network, "copied", text)
         }
-        ApplyResult::ChecksumMismatch(it) => {
-            let (shard, from) = (it.shard.0, group_name(it.from));
+        ApplyResult::ChecksumMismatch(chunk) => {
+            let (shard, from) = (chunk.shard.0, group_name(chunk.from));
             let text = format!(
                 "{}: checksum of s{shard} differs from that of {from}, restarting the copy",
                 group_name(id)
             );
             (TimelineLane::Protocol, "checksum-mismatch", text)
         }
-        ApplyResult::IncomingAborted(shard, epoch) => {
-            let text =
-                format!("{} aborts the incoming migration of s{} (configuration {epoch})", group_name(id), shard.0);
+        ApplyResult::IncomingAborted { shard, epoch } => {
+            let text = format!(
+                "{} aborts the incoming migration of s{} (configuration {epoch})",
+                group_name(id),
+                shard.0
+            );
             (TimelineLane::Network, "incoming-aborted", text)
         }
-        ApplyResult::OutgoingAborted(shard, ..) => (
+        ApplyResult::OutgoingAborted { shard, .. } => (
             TimelineLane::Protocol,
             "move-cancelled",
             format!("{} keeps s{}", group_name(id), shard.0),
         ),
-        ApplyResult::Released(it, _) => (
+        ApplyResult::Released { outgoing, .. } => (
             TimelineLane::Protocol,
             "shard-deleted",
-            format!("{} deletes s{}", group_name(id), it.shard.0),
+            format!("{} deletes s{}", group_name(id), outgoing.shard.0),
         ),
     }
 }
@@ -555,14 +587,14 @@ pub fn trigger(event: &ShardEvent, node: NodeId) -> Option<(&'static str, NodeId
         ShardEvent::MigrationStarted(_) => "shard-sent",
         ShardEvent::Applied { result, .. } => match result {
             ApplyResult::Configured(_) => "configured",
-            ApplyResult::Adopted(it) => {
-                split_or_merge(it).map_or("adopted", |(keyword, _)| keyword)
+            ApplyResult::Adopted(transition) => {
+                split_or_merge(transition).map_or("adopted", |(keyword, _)| keyword)
             }
             ApplyResult::Installed(..) => "shard-installed",
-            ApplyResult::Released(..) => "shard-deleted",
-            ApplyResult::OutgoingAborted(..) => "move-cancelled",
+            ApplyResult::Released { .. } => "shard-deleted",
+            ApplyResult::OutgoingAborted { .. } => "move-cancelled",
             ApplyResult::ChecksumMismatch(_) => "checksum-mismatch",
-            ApplyResult::TxnStep(it) => locks::trigger(it)?,
+            ApplyResult::TxnStep(step) => locks::trigger(step)?,
             _ => return None,
         },
         ShardEvent::RoleChanged { .. }
@@ -580,7 +612,7 @@ pub fn trigger(event: &ShardEvent, node: NodeId) -> Option<(&'static str, NodeId
 
 /// The event's timeline marker.
 #[must_use]
-pub fn mark(event: &ShardEvent) -> TimelineMarker {
+pub fn marker(event: &ShardEvent) -> TimelineMarker {
     match event {
         ShardEvent::Applied {
             result: ApplyResult::Configured(_) | ApplyResult::ChecksumMismatch(_),

@@ -65,20 +65,20 @@ impl<K> Default for HeatSeries<K> {
 }
 
 impl<K: Ord + Clone> HeatSeries<K> {
-    pub fn record_access(&mut self, at: Time, key: K, writes: bool, bytes: u64) {
-        let count = self.at(at, key);
-        *if writes { &mut count.writes } else { &mut count.reads } += 1;
-        count.bytes += bytes;
+    pub fn record_access(&mut self, at: Time, key: K, is_write: bool, bytes: u64) {
+        let cell = self.cell_mut(at, key);
+        *if is_write { &mut cell.writes } else { &mut cell.reads } += 1;
+        cell.bytes += bytes;
     }
 
     pub fn record_cpu(&mut self, at: Time, key: K, elapsed: Duration) {
-        self.at(at, key).service_time.0 += elapsed.0;
+        self.cell_mut(at, key).service_time.0 += elapsed.0;
     }
 
     fn record_latency(&mut self, at: Time, key: K, elapsed: Duration) {
-        let count = self.at(at, key);
-        count.completed += 1;
-        count.latency = count.latency + elapsed;
+        let cell = self.cell_mut(at, key);
+        cell.completed += 1;
+        cell.latency = cell.latency + elapsed;
     }
 
     pub fn record_completion(&mut self, at: Time, key: K, elapsed: Duration, is_answered: bool) {
@@ -86,21 +86,21 @@ impl<K: Ord + Clone> HeatSeries<K> {
         if is_answered {
             self.record_latency(at, key, elapsed);
         } else {
-            self.at(at, key).failed += 1;
+            self.cell_mut(at, key).failed += 1;
         }
     }
 
     fn record_wait(&mut self, at: Time, key: &K, elapsed: Duration) {
         let mut from = at.0.saturating_sub(elapsed.0);
         while from < at.0 {
-            let upto = at.0.min((from / BUCKET.0 + 1) * BUCKET.0);
-            self.at(Time(from), key.clone()).wait_time.0 += upto - from;
-            from = upto;
+            let until = at.0.min((from / BUCKET.0 + 1) * BUCKET.0);
+            self.cell_mut(Time(from), key.clone()).wait_time.0 += until - from;
+            from = until;
         }
     }
 
-    fn at(&mut self, at: Time, key: K) -> &mut HeatCell {
-        let bucket = (at.0 / BUCKET.0) as usize;
+    fn cell_mut(&mut self, cell_mut: Time, key: K) -> &mut HeatCell {
+        let bucket = (cell_mut.0 / BUCKET.0) as usize;
         while self.0.len() <= bucket {
             self.0.push(Rc::default());
         }
@@ -119,7 +119,7 @@ impl<K: Ord + Clone> HeatSeries<K> {
 
     pub fn since(&self, at: Time) -> impl Iterator<Item = (&K, HeatCell)> + '_ {
         let recent = self.0.iter().skip((at.0 / BUCKET.0) as usize);
-        recent.flat_map(|counts| counts.iter().map(|(key, count)| (key, *count)))
+        recent.flat_map(|counts| counts.iter().map(|(key, cell)| (key, *cell)))
     }
 
     /// Cells in the given buckets, with indices relative to the range start.
@@ -127,8 +127,9 @@ impl<K: Ord + Clone> HeatSeries<K> {
         &self,
         buckets: &Range<usize>,
     ) -> impl Iterator<Item = (usize, &K, HeatCell)> + '_ {
-        let each = self.0.iter().take(buckets.end).skip(buckets.start).enumerate();
-        each.flat_map(|(at, counts)| counts.iter().map(move |(key, count)| (at, key, *count)))
+        let selected = self.0.iter().take(buckets.end).skip(buckets.start).enumerate();
+        selected
+            .flat_map(|(bucket, counts)| counts.iter().map(move |(key, cell)| (bucket, key, *cell)))
     }
 }
 
@@ -158,40 +159,44 @@ impl HeatMap {
     #[must_use]
     pub fn build(
         view: LabView<'_, Process>,
-        (max_columns, rows): (usize, usize),
+        (max_columns, max_rows): (usize, usize),
         area: Option<&HeatArea>,
     ) -> Option<Self> {
         let (metrics, now) = (view.lab_metrics()?, view.cluster.now());
-        let last = metrics.latest_config()?;
+        let latest = metrics.latest_config()?;
         let (mut shards, mut keys) = (metrics.heat.clone(), metrics.key_heat.clone());
-        let mut all = shards.len();
-        for open in view.metrics.client.pending_as_failed(now) {
+        let mut bucket_count = shards.len();
+        for pending_op in view.metrics.client.pending_as_failed(now) {
             match metrics.by_range() {
-                true => keys.record_wait(now, &open.key.text().into(), open.latency),
-                false => shards.record_wait(now, &last.shard(&open.key), open.latency),
+                true => keys.record_wait(now, &pending_op.key.text().into(), pending_op.latency),
+                false => {
+                    shards.record_wait(now, &latest.shard(&pending_op.key), pending_op.latency)
+                }
             }
         }
         if metrics.by_range() {
             // Splits and merges also happen without traffic.
-            all = metrics.configurations.last().map_or(0, |(at, _)| at.0 / BUCKET.0 + 1) as usize;
+            bucket_count =
+                metrics.configurations.last().map_or(0, |(at, _)| at.0 / BUCKET.0 + 1) as usize;
         }
         let bucket = |at: Time| (at.0 / BUCKET.0) as usize;
-        let all = all.max(shards.len()).max(keys.len());
-        let buckets = area.map_or(0..all, |it| bucket(it.from)..bucket(it.until).min(all));
+        let bucket_count = bucket_count.max(shards.len()).max(keys.len());
+        let buckets =
+            area.map_or(0..bucket_count, |it| bucket(it.from)..bucket(it.until).min(bucket_count));
         let buckets_per_column = buckets.len().div_ceil(max_columns.max(1)).max(1);
-        let (from, stretch) =
+        let (from, bucket_width) =
             (Time(buckets.start as u64 * BUCKET.0), Duration(BUCKET.0 * buckets_per_column as u64));
         let mut map = Self {
             from,
-            bucket_width: stretch,
+            bucket_width: bucket_width,
             rows: Vec::new(),
             boundaries: Vec::new(),
             overhead: metrics.overhead,
         };
-        let part = area.map(|it| &it.range);
+        let range = area.map(|it| &it.range);
         match metrics.by_range() {
-            true => map.fill_keys(metrics, (&keys, &buckets), rows, part),
-            false => map.fill_shards(metrics, (&shards, &buckets), rows, part),
+            true => map.fill_keys(metrics, (&keys, &buckets), max_rows, range),
+            false => map.fill_shards(metrics, (&shards, &buckets), max_rows, range),
         }
         Some(map)
     }
@@ -200,16 +205,16 @@ impl HeatMap {
         (self.bucket_width.0 / BUCKET.0) as usize
     }
 
-    fn push_row(&mut self, name: String, part: RowRange, bucket_count: usize) {
+    fn push_row(&mut self, name: String, range: RowRange, bucket_count: usize) {
         let counts =
             alloc::vec![HeatCell::default(); bucket_count.div_ceil(self.buckets_per_column())];
-        self.rows.push(HeatRow { name, range: part, counts, moves: Vec::new() });
+        self.rows.push(HeatRow { name, range: range, counts, moves: Vec::new() });
     }
 
-    fn add(&mut self, row: usize, stretch: usize, one: HeatCell) {
-        let column = stretch / self.buckets_per_column();
-        if let Some(all) = self.rows.get_mut(row).and_then(|row| row.counts.get_mut(column)) {
-            *all = all.combine(one);
+    fn add(&mut self, row: usize, bucket: usize, cell: HeatCell) {
+        let column = bucket / self.buckets_per_column();
+        if let Some(total) = self.rows.get_mut(row).and_then(|row| row.counts.get_mut(column)) {
+            *total = total.combine(cell);
         }
     }
 
@@ -217,32 +222,32 @@ impl HeatMap {
         &mut self,
         metrics: &ShardMetrics,
         (heat, buckets): (&HeatSeries, &Range<usize>),
-        rows: usize,
-        part: Option<&RowRange>,
+        max_rows: usize,
+        range: Option<&RowRange>,
     ) {
-        let shards = match part {
+        let shards = match range {
             Some(RowRange::Shards(shards)) => shards.clone(),
-            _ => 0..metrics.latest_config().map_or(0, |last| last.shards().count()),
+            _ => 0..metrics.latest_config().map_or(0, |latest| latest.shards().count()),
         };
-        let shards_per_row = shards.len().div_ceil(rows.max(1)).max(1);
+        let shards_per_row = shards.len().div_ceil(max_rows.max(1)).max(1);
         for first in shards.clone().step_by(shards_per_row) {
-            let next = (first + shards_per_row).min(shards.end);
-            let name = match next - 1 {
+            let end = (first + shards_per_row).min(shards.end);
+            let name = match end - 1 {
                 last_shard if first == last_shard => alloc::format!("s{first}"),
                 last_shard => alloc::format!("s{first}–{last_shard}"),
             };
-            self.push_row(name, RowRange::Shards(first..next), buckets.len());
+            self.push_row(name, RowRange::Shards(first..end), buckets.len());
         }
         let row = |shard: ShardId| {
             shards.contains(&shard.index()).then(|| (shard.index() - shards.start) / shards_per_row)
         };
-        for (at, shard, one) in heat.within(buckets) {
+        for (bucket, shard, cell) in heat.within(buckets) {
             if let Some(row) = row(*shard) {
-                self.add(row, at, one);
+                self.add(row, bucket, cell);
             }
         }
-        for one in metrics.completed_migrations() {
-            if let (Some(row), Some(at)) = (row(one.shard), one.started_at) {
+        for migration in metrics.completed_migrations() {
+            if let (Some(row), Some(at)) = (row(migration.shard), migration.target_started_at) {
                 self.rows[row].moves.push(at);
             }
         }
@@ -257,7 +262,7 @@ mod tests {
     fn wait_is_spread_over_buckets() {
         let mut heat = HeatSeries::default();
         heat.record_completion(Time(BUCKET.0 * 2 + 5), ShardId(0), Duration(BUCKET.0 + 12), false);
-        assert!(heat.within(&(0..9)).map(|(.., count)| count.wait_time).eq([
+        assert!(heat.within(&(0..9)).map(|(.., cell)| cell.wait_time).eq([
             Duration(7),
             BUCKET,
             Duration(5)

@@ -63,10 +63,10 @@ impl ShardCheckers {
     /// A group loses its keys when no replica's disk holds it.
     fn on_wipe(&self, cluster: &ClusterView<'_, Process>, common: &mut CommonMetrics) {
         for (group, machines) in self.machines.iter() {
-            let has = |node: &NodeId| {
+            let has_replica = |node: &NodeId| {
                 cluster.durable(*node).is_some_and(|disk| disk.groups.contains_key(group))
             };
-            if !machines.iter().any(has) {
+            if !machines.iter().any(has_replica) {
                 common.ledger.resync(ledger_id(*group), core::iter::empty(), cluster.now());
             }
         }
@@ -96,25 +96,31 @@ impl ShardCheckers {
             } => {
                 self.snapshots.iter_mut().for_each(|it| it.record_write(item, seq));
             }
-            ApplyResult::Read(read) => self.snapshots.iter_mut().for_each(|it| it.read(read, seq)),
-            ApplyResult::TxnStep(it) => {
-                if let Some((snapshots, (item, at))) = self.snapshots.as_mut().zip(it.written()) {
+            ApplyResult::Read(read) => {
+                self.snapshots.iter_mut().for_each(|it| it.check_read(read, seq))
+            }
+            ApplyResult::TxnStep(step) => {
+                if let Some((snapshots, (item, at))) = self.snapshots.as_mut().zip(step.written()) {
                     snapshots.record_write_at(&item, at, seq);
                 }
             }
-            ApplyResult::Adopted(adoption) => {
-                for shard in &adoption.stopped {
+            ApplyResult::Adopted(transition) => {
+                for shard in &transition.stopped {
                     self.stop_serving(*shard, group);
                 }
-                for shard in &adoption.started {
+                for shard in &transition.started {
                     self.start_serving(*shard, group, seq);
                 }
             }
-            ApplyResult::Installed(it) if it.starts_serving => {
-                self.start_serving(it.chunk.shard, group, seq);
+            ApplyResult::Installed(installed) if installed.starts_serving => {
+                self.start_serving(installed.chunk.shard, group, seq);
             }
-            ApplyResult::Released(outgoing, true) => self.stop_serving(outgoing.shard, group),
-            ApplyResult::OutgoingAborted(shard, _, true) => self.start_serving(*shard, group, seq),
+            ApplyResult::Released { outgoing, was_serving: true } => {
+                self.stop_serving(outgoing.shard, group)
+            }
+            ApplyResult::OutgoingAborted { shard, resumes_serving: true, .. } => {
+                self.start_serving(*shard, group, seq)
+            }
             _ => {}
         }
     }
@@ -137,25 +143,25 @@ impl ShardCheckers {
 impl Monitor<Process> for ShardCheckers {
     fn observe(
         &mut self,
-        moment: EventMeta,
-        seen: Observation<'_, ShardEvent>,
+        meta: EventMeta,
+        observation: Observation<'_, ShardEvent>,
         cluster: &ClusterView<'_, Process>,
         common: &mut CommonMetrics,
     ) -> MonitorResult {
-        match seen {
+        match observation {
             Observation::Lab(ShardEvent::Applied { group, index, result }) => {
                 if !self.applied.advance(*group, *index) {
                     return MonitorResult::default();
                 }
-                let violations = |it: &Self| {
+                let violations = |checkers: &Self| {
                     (
-                        it.dual_ownership.is_some(),
-                        it.snapshot_violation().is_some(),
-                        it.atomicity.violation.is_some(),
+                        checkers.dual_ownership.is_some(),
+                        checkers.snapshot_violation().is_some(),
+                        checkers.atomicity.violation.is_some(),
                     )
                 };
                 let before = violations(self);
-                self.on_applied(*group, result, moment.seq);
+                self.on_applied(*group, result, meta.seq);
                 MonitorResult { violated: before != violations(self), metrics_changed: false }
             }
             Observation::Fault(
@@ -188,35 +194,39 @@ pub enum ShardInvariant {
     /// A transaction writes both keys at one timestamp, or neither.
     TxnAtomicity,
     /// At the end every lock was committed or rolled back.
-    Unlocked,
+    LocksReleased,
 }
 
 type CheckerInput<'p> = CheckInput<'p, ShardCheckers, ShardMetrics>;
 
 fn convergence_failure(metrics: &ShardMetrics) -> Option<String> {
-    let last = metrics.latest_config()?;
-    let behind =
-        |group: &&GroupId| metrics.groups.get(group).is_none_or(|status| status.epoch < last.epoch);
-    let mut groups = last.groups.iter().map(|group| &group.id);
-    if let Some(group) = groups.find(behind) {
-        let number = metrics.groups.get(group).map_or(0, |it| it.epoch);
-        return Some(format!("g{} is still at configuration {number} of {}", group.0, last.epoch));
+    let config = metrics.latest_config()?;
+    let is_lagging = |group: &&GroupId| {
+        metrics.groups.get(group).is_none_or(|status| status.epoch < config.epoch)
+    };
+    let mut groups = config.groups.iter().map(|group| &group.id);
+    if let Some(group) = groups.find(is_lagging) {
+        let epoch = metrics.groups.get(group).map_or(0, |it| it.epoch);
+        return Some(format!("g{} is still at configuration {epoch} of {}", group.0, config.epoch));
     }
-    let wrong = last.shards().find(|shard| {
-        let owner = last.owner(*shard).and_then(|owner| metrics.groups.get(&owner));
+    let unserved = config.shards().find(|shard| {
+        let owner = config.owner(*shard).and_then(|owner| metrics.groups.get(&owner));
         !owner.is_some_and(|it| it.serving.contains_key(shard) && !it.awaiting.contains(shard))
     });
-    if let Some(shard) = wrong {
+    if let Some(shard) = unserved {
         return Some(format!("s{} is not served by its owner", shard.0));
     }
     let is_drained =
-        |group: &&ReplicaGroup| group.machines.iter().any(|it| last.topology.is_drained(*it));
-    let stays = last.groups.iter().find(is_drained).map(|it| it.id);
-    if let Some(group) = stays.or(metrics.draining.first().map(|it| it.0)) {
+        |group: &&ReplicaGroup| group.machines.iter().any(|it| config.topology.is_drained(*it));
+    let undrained = config.groups.iter().find(is_drained).map(|it| it.id);
+    if let Some(group) = undrained.or(metrics.draining.first().map(|it| it.0)) {
         return Some(format!("g{} still has a replica on a drained node", group.0));
     }
-    let left = metrics.moves.iter().find(|it| it.deleted_at.is_none())?;
-    Some(format!("g{} has not deleted its copy of migrated shard s{}", left.from.0, left.shard.0))
+    let undeleted = metrics.migrations.iter().find(|it| it.deleted_at.is_none())?;
+    Some(format!(
+        "g{} has not deleted its copy of migrated shard s{}",
+        undeleted.from.0, undeleted.shard.0
+    ))
 }
 
 impl Invariant<Process> for ShardInvariant {
@@ -226,13 +236,13 @@ impl Invariant<Process> for ShardInvariant {
             "settled" => Self::Settled,
             "stable-snapshots" => Self::SnapshotConsistency,
             "atomic-pairs" => Self::TxnAtomicity,
-            "unlocked" => Self::Unlocked,
+            "unlocked" => Self::LocksReleased,
             _ => return None,
         })
     }
 
     fn is_checked_at_end(self) -> bool {
-        matches!(self, Self::Settled | Self::Unlocked)
+        matches!(self, Self::Settled | Self::LocksReleased)
     }
 
     fn holds(self, input: CheckerInput<'_>) -> bool {
@@ -241,7 +251,7 @@ impl Invariant<Process> for ShardInvariant {
             Self::Settled => convergence_failure(input.metrics).is_none(),
             Self::SnapshotConsistency => input.monitor.snapshot_violation().is_none(),
             Self::TxnAtomicity => input.monitor.atomicity.violation.is_none(),
-            Self::Unlocked => input.metrics.locks.open.is_empty(),
+            Self::LocksReleased => input.metrics.locks.outstanding.is_empty(),
         }
     }
 
@@ -251,18 +261,18 @@ impl Invariant<Process> for ShardInvariant {
                 .then_some("no snapshot read completed");
         }
         if self == Self::TxnAtomicity {
-            let is_idle = self.holds(input) && input.metrics.locks.committed() == 0;
-            return is_idle.then_some("no transaction committed");
+            let is_unexercised = self.holds(input) && input.metrics.locks.committed() == 0;
+            return is_unexercised.then_some("no transaction committed");
         }
-        if self == Self::Unlocked {
+        if self == Self::LocksReleased {
             return (input.metrics.locks.acquired == 0).then_some("no key was locked");
         }
         // Splits, merges and replica moves also exercise convergence.
         let is_changed =
             input.metrics.split_merge_counts() != (0, 0) || input.metrics.replica_moves() > 0;
         let is_reconfigured = self == Self::Settled && is_changed;
-        let is_idle = input.metrics.moves.is_empty() && !is_reconfigured;
-        (self.holds(input) && is_idle).then_some("no shard migration was started")
+        let is_unexercised = input.metrics.migrations.is_empty() && !is_reconfigured;
+        (self.holds(input) && is_unexercised).then_some("no shard migration was started")
     }
 
     fn describe(self, clusters: &[CheckerInput<'_>], _: &NodeTable) -> String {
@@ -271,10 +281,16 @@ impl Invariant<Process> for ShardInvariant {
         match self {
             Self::OneOwner => {
                 match clusters.iter().find_map(|input| input.monitor.dual_ownership) {
-                    Some(DualOwnership { shard, groups: (one, other), .. }) => {
-                        format!("g{} and g{} served s{} at the same time", one.0, other.0, shard.0)
+                    Some(DualOwnership { shard, groups: (first, other), .. }) => {
+                        format!(
+                            "g{} and g{} served s{} at the same time",
+                            first.0, other.0, shard.0
+                        )
                     }
-                    None => format!("{} migrated, none served by two groups at once", pluralize(moves, "shard")),
+                    None => format!(
+                        "{} migrated, none served by two groups at once",
+                        pluralize(moves, "shard")
+                    ),
                 }
             }
             Self::Settled => {
@@ -289,32 +305,36 @@ impl Invariant<Process> for ShardInvariant {
                     None => {
                         let reads: usize =
                             clusters.iter().map(|input| input.monitor.snapshot_read_count()).sum();
-                        format!("{} matched the committed history", pluralize(reads, "snapshot read"))
+                        format!(
+                            "{} matched the committed history",
+                            pluralize(reads, "snapshot read")
+                        )
                     }
                 }
             }
-            Self::TxnAtomicity => match clusters
-                .iter()
-                .find_map(|input| input.monitor.atomicity.violation.as_ref())
-            {
-                Some((message, _)) => String::from(&**message),
-                None => {
-                    let pairs: u64 =
-                        clusters.iter().map(|input| input.metrics.locks.committed()).sum();
-                    let pairs = pluralize(pairs, "transaction");
-                    match clusters
-                        .iter()
-                        .map(|input| input.monitor.atomicity.pending_count())
-                        .sum::<usize>()
-                    {
-                        0 => format!("{pairs} committed, none partially"),
-                        due => format!("{pairs} committed, {due} with the secondary key still pending"),
+            Self::TxnAtomicity => {
+                match clusters.iter().find_map(|input| input.monitor.atomicity.violation.as_ref()) {
+                    Some((message, _)) => String::from(&**message),
+                    None => {
+                        let transactions: u64 =
+                            clusters.iter().map(|input| input.metrics.locks.committed()).sum();
+                        let transactions = pluralize(transactions, "transaction");
+                        match clusters
+                            .iter()
+                            .map(|input| input.monitor.atomicity.pending_count())
+                            .sum::<usize>()
+                        {
+                            0 => format!("{transactions} committed, none partially"),
+                            pending => format!(
+                                "{transactions} committed, {pending} with the secondary key still pending"
+                            ),
+                        }
                     }
                 }
-            },
-            Self::Unlocked => match clusters
+            }
+            Self::LocksReleased => match clusters
                 .iter()
-                .find_map(|input| input.metrics.locks.open.first())
+                .find_map(|input| input.metrics.locks.outstanding.first())
             {
                 Some(lock) => {
                     format!("the lock on {} was neither committed nor rolled back", lock.key.text())
@@ -334,13 +354,13 @@ impl Invariant<Process> for ShardInvariant {
                 .iter()
                 .filter_map(|input| input.monitor.dual_ownership.map(|it| it.seq))
                 .collect(),
-            Self::Settled | Self::Unlocked => Vec::new(),
+            Self::Settled | Self::LocksReleased => Vec::new(),
             Self::SnapshotConsistency | Self::TxnAtomicity => {
-                let wrong = clusters.iter().filter_map(|input| match self {
+                let violations = clusters.iter().filter_map(|input| match self {
                     Self::SnapshotConsistency => input.monitor.snapshot_violation(),
                     _ => input.monitor.atomicity.violation.as_ref(),
                 });
-                let mut events: Vec<u32> = wrong.flat_map(|(_, events)| *events).collect();
+                let mut events: Vec<u32> = violations.flat_map(|(_, events)| *events).collect();
                 events.dedup();
                 events
             }

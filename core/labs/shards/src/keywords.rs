@@ -62,8 +62,7 @@ pub const OPTIONS: &[KeywordDoc] = &[
     ("deadline", "client time limit per operation, including retries: deadline 5s"),
 ];
 
-pub const READ_MODES: &[KeywordDoc] =
-    &[("snapshot", "read an MVCC snapshot: snapshot 2s ago")];
+pub const READ_MODES: &[KeywordDoc] = &[("snapshot", "read an MVCC snapshot: snapshot 2s ago")];
 
 pub const COMMANDS: &[KeywordDoc] = &[
     (
@@ -76,11 +75,11 @@ pub const COMMANDS: &[KeywordDoc] = &[
         "cancel-move",
         "cancel a migration, or move the shard back if the target already serves it: cancel-move s3",
     ),
+    ("throttle-moves", "limit the migration bandwidth per node: throttle-moves 200kB/s"),
     (
-        "throttle-moves",
-        "limit the migration bandwidth per node: throttle-moves 200kB/s",
+        "drain",
+        "move all leaders and replicas off a node (requires balance group-per-shard): drain n2",
     ),
-    ("drain", "move all leaders and replicas off a node (requires balance group-per-shard): drain n2"),
     ("undrain", "allow replicas on a drained node again: undrain n2"),
 ];
 
@@ -141,10 +140,7 @@ pub const METRICS: &[KeywordDoc] = &[
          leaderless group or were queued behind a request to one",
     ),
     ("alerts", "number of times a gauge exceeded its alert threshold"),
-    (
-        "size-variance",
-        "peak coefficient of variation of group sizes; alerts above 20%",
-    ),
+    ("size-variance", "peak coefficient of variation of group sizes; alerts above 20%"),
     (
         "replica-lag",
         "peak time between the oldest entry missing on a replica and its group's newest entry; \
@@ -159,14 +155,8 @@ pub const METRICS: &[KeywordDoc] = &[
         "peak one-second p99 latency, overestimated by up to 3.1% by histogram buckets; alerts \
          above 1s",
     ),
-    (
-        "migration-rate",
-        "peak bytes migrated per second; alerts if unthrottled under high load",
-    ),
-    (
-        "hot-shard",
-        "peak load of the busiest group relative to the mean; alerts above 150%",
-    ),
+    ("migration-rate", "peak bytes migrated per second; alerts if unthrottled under high load"),
+    ("hot-shard", "peak load of the busiest group relative to the mean; alerts above 150%"),
     ("unserved", "shards that no group currently serves"),
     ("region-count", "current number of regions"),
     ("region-splits", "number of region splits"),
@@ -174,22 +164,28 @@ pub const METRICS: &[KeywordDoc] = &[
     ("group-count", "current number of groups"),
     ("leader-moves", "leadership transfers completed at the controller's request"),
     ("replica-moves", "replicas that the controller moved to another node"),
-    (
-        "group-load",
-        "load of the busiest group relative to the mean over the last two seconds",
-    ),
+    ("group-load", "load of the busiest group relative to the mean over the last two seconds"),
 ];
 
 pub const DURATION_METRICS: &[&str] =
     &["shard-downtime", "key-downtime", "write-outage", "replica-lag", "worst-p99"];
 
 /// Metrics that are meaningless without client operations.
-pub const OPERATION_METRICS: &[&str] =
-    &["wrong-shard-errors", "affected-directly", "affected-indirectly", "scatter-ratio", "worst-p99", "hot-shard"];
+pub const OPERATION_METRICS: &[&str] = &[
+    "wrong-shard-errors",
+    "affected-directly",
+    "affected-indirectly",
+    "scatter-ratio",
+    "worst-p99",
+    "hot-shard",
+];
 
 pub const INVARIANTS: &[KeywordDoc] = &[
     ("one-owner", "a shard is served by at most one group at a time"),
-    ("settled", "at the end, every group has the latest configuration and all migrations have finished"),
+    (
+        "settled",
+        "at the end, every group has the latest configuration and all migrations have finished",
+    ),
     (
         "stable-snapshots",
         "a snapshot read sees exactly the writes up to its timestamp, and no later write commits \

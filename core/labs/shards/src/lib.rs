@@ -28,8 +28,8 @@ pub mod configuration;
 pub mod controller;
 pub mod data;
 pub mod display;
-pub mod fact;
 pub mod heat;
+pub mod inspect;
 pub mod invariants;
 pub mod keywords;
 pub mod machine;
@@ -72,15 +72,15 @@ impl Lab for Process {
     const INFO: &LabInfo = &build::INFO;
     const BUGS: &[(bugs::Bug, &str, &str)] = bugs::BUGS;
     const FORMAT: Formatters<Self> = Formatters {
-        state: fact::rows,
-        disk: fact::on_disk,
+        state: inspect::rows,
+        disk: inspect::on_disk,
         message: display::message,
         message_kind: Message::kind,
-        message_class: Message::form,
+        message_class: Message::class,
         timer: display::timer,
         request: display::request,
         event: display::event,
         trigger: display::trigger,
-        marker: display::mark,
+        marker: display::marker,
     };
 }

@@ -78,9 +78,9 @@ impl Machine for Process {
     }
 
     #[inline]
-    fn abridged(message: &Message, digest: u64) -> Option<Message> {
+    fn summarize_for_trace(message: &Message, digest: u64) -> Option<Message> {
         let Message::Raft(envelope) = message else { return None };
-        Some(Message::Label(EnvelopeSummary::of(envelope, digest)))
+        Some(Message::RaftSummary(EnvelopeSummary::of(envelope, digest)))
     }
 
     fn write_bytes(write: &Write<ShardsApp>) -> u64 {

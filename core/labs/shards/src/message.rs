@@ -76,7 +76,10 @@ pub enum Message {
         latest_only: bool,
     },
     /// A controller command and its unique ID.
-    Controller(u64, Rc<ControllerCommand>),
+    Controller {
+        id: u64,
+        command: Rc<ControllerCommand>,
+    },
     Configurations(Rc<[Rc<Configuration>]>),
     Chunk(Rc<MigrationChunk>),
     /// Target to source: the committed copy cursor.
@@ -126,10 +129,12 @@ pub enum Message {
         leader: Option<NodeId>,
     },
     /// Controller to server, with the latest epoch.
-    GetLoad(u32),
+    GetLoad {
+        epoch: u32,
+    },
     LoadReport(Rc<GroupReport>),
     /// Reply to `GetLoad` from a server that leads no group.
-    Idle,
+    NoLoadReport,
     TransferLeader(GroupId, NodeId),
     /// Asks whether the sender's replica is still a member.
     CheckMembership(GroupId),
@@ -138,40 +143,43 @@ pub enum Message {
     Forward(Box<ForwardedRequest>),
     TxnResponse(Rc<TxnStepResult>),
     /// The request with this sequence number hit a lock on the key.
-    Locked(u32, Key),
+    Locked {
+        op: u32,
+        key: Key,
+    },
     /// Trace summary of a `Raft` message. Never sent.
     // Must stay last: serde counts skipped variants when it encodes, but not when it decodes.
     #[serde(skip)]
-    Label(EnvelopeSummary),
+    RaftSummary(EnvelopeSummary),
 }
 
 tagged!(Message {
-    0 Raft(a),
+    0 Raft(payload),
     1 Request(a, b),
     2 Response { op, outcome },
     3 NotLeader { op, group, leader },
     4 NotServed { op, epoch, hint },
     5 GetConfigurations { after, latest_only },
-    6 Configurations(a),
-    7 Chunk(a),
+    6 Configurations(payload),
+    7 Chunk(payload),
     8 MigrationComplete { group, shard, epoch },
     9 Redirect { group, leader },
-    10 Controller(a, b),
+    10 Controller { id, command },
     11 ChunkAck { group, shard, epoch, cursor, target_ready },
     12 Fetch { group, shard, epoch, key },
     13 DualWriteAck { group, shard, epoch, version, cursor },
     14 AbortMigration { group, shard, epoch },
     15 MigrationAborted { group, shard, epoch },
-    16 GetLoad(a),
-    17 LoadReport(a),
-    18 Idle,
+    16 GetLoad { epoch },
+    17 LoadReport(payload),
+    18 NoLoadReport,
     19 TransferLeader(a, b),
-    20 CheckMembership(a),
+    20 CheckMembership(payload),
     21 RemoveReplica(a, b),
-    22 Forward(a),
-    23 TxnResponse(a),
-    24 Locked(a, b),
-    25 Label(a),
+    22 Forward(payload),
+    23 TxnResponse(payload),
+    24 Locked { op, key },
+    25 RaftSummary(payload),
 });
 
 const HEADER_BYTES: u64 = 40;
@@ -181,9 +189,9 @@ impl Message {
     pub fn bytes(&self) -> u64 {
         match self {
             Self::Raft(envelope) => envelope.bytes(),
-            Self::Label(_) => 0,
+            Self::RaftSummary(_) => 0,
             Self::Request(_, request) => HEADER_BYTES + 16 + request.bytes(),
-            Self::Forward(it) => HEADER_BYTES + 24 + it.request.bytes(),
+            Self::Forward(forwarded) => HEADER_BYTES + 24 + forwarded.request.bytes(),
             Self::Response { outcome, .. } => HEADER_BYTES + outcome.bytes(),
             Self::Configurations(list) => {
                 HEADER_BYTES + list.iter().map(|it| it.bytes()).sum::<u64>()
@@ -198,14 +206,16 @@ impl Message {
             | Self::MigrationComplete { .. }
             | Self::AbortMigration { .. }
             | Self::MigrationAborted { .. }
-            | Self::GetLoad(_)
-            | Self::Idle
+            | Self::GetLoad { .. }
+            | Self::NoLoadReport
             | Self::TransferLeader(..)
             | Self::CheckMembership(_)
             | Self::RemoveReplica(..)
             | Self::Redirect { .. } => HEADER_BYTES + 8,
             Self::LoadReport(report) => HEADER_BYTES + 32 * report.shards.len() as u64,
-            Self::Controller(..) | Self::TxnResponse(_) | Self::Locked(..) => HEADER_BYTES + 24,
+            Self::Controller { .. } | Self::TxnResponse(_) | Self::Locked { .. } => {
+                HEADER_BYTES + 24
+            }
         }
     }
 
@@ -213,9 +223,9 @@ impl Message {
     #[must_use]
     pub fn entries(&self) -> u64 {
         match self {
-            Self::Raft(envelope) => envelope.entries(),
-            Self::Request(_, request) => request.operation.verb.key_count(),
-            Self::Forward(it) => it.request.operation.verb.key_count(),
+            Self::Raft(envelope) => envelope.entry_count(),
+            Self::Request(_, request) => request.operation.kind.key_count(),
+            Self::Forward(forwarded) => forwarded.request.operation.kind.key_count(),
             Self::Chunk(chunk) => chunk.items.len() as u64,
             _ => 0,
         }
@@ -225,12 +235,12 @@ impl Message {
     pub fn kind(&self) -> &'static str {
         match self {
             Self::Raft(envelope) => EnvelopeSummary::of(envelope, 0).kind(),
-            Self::Label(label) => label.kind(),
-            Self::Request(_, request) if request.operation.verb.is_read() => "read",
+            Self::RaftSummary(summary) => summary.kind(),
+            Self::Request(_, request) if request.operation.kind.is_read() => "read",
             Self::Request(..) => "write",
             Self::Forward(_) => "forwarded",
             Self::Response { .. } | Self::TxnResponse(_) => "response",
-            Self::Locked(..) => "locked",
+            Self::Locked { .. } => "locked",
             Self::NotLeader { .. } | Self::Redirect { .. } => "not leader",
             Self::NotServed { .. } => "not served",
             Self::GetConfigurations { .. } => "get configuration",
@@ -243,9 +253,9 @@ impl Message {
             Self::MigrationComplete { .. } => "migration complete",
             Self::AbortMigration { .. } => "abort migration",
             Self::MigrationAborted { .. } => "migration aborted",
-            Self::Controller(..) => "controller command",
-            Self::GetLoad(_) => "get load",
-            Self::LoadReport(_) | Self::Idle => "load report",
+            Self::Controller { .. } => "controller command",
+            Self::GetLoad { .. } => "get load",
+            Self::LoadReport(_) | Self::NoLoadReport => "load report",
             Self::TransferLeader(..) => "transfer leader",
             Self::CheckMembership(_) => "check membership",
             Self::RemoveReplica(..) => "remove replica",
@@ -253,22 +263,22 @@ impl Message {
     }
 
     #[must_use]
-    pub fn form(&self) -> MessageClass {
+    pub fn class(&self) -> MessageClass {
         match self {
-            Self::Raft(envelope) => envelope.form(),
-            Self::Label(label) => label.form(),
+            Self::Raft(envelope) => envelope.message_class(),
+            Self::RaftSummary(summary) => summary.message_class(),
             Self::Request(..) | Self::Forward(_) | Self::Fetch { .. } => MessageClass::Request,
             Self::Response { .. } | Self::TxnResponse(_) => MessageClass::Response,
             Self::NotLeader { .. }
             | Self::NotServed { .. }
             | Self::Redirect { .. }
-            | Self::Locked(..) => MessageClass::Reject,
+            | Self::Locked { .. } => MessageClass::Reject,
             Self::GetConfigurations { .. }
-            | Self::Controller(..)
+            | Self::Controller { .. }
             | Self::Configurations(_)
-            | Self::GetLoad(_)
+            | Self::GetLoad { .. }
             | Self::LoadReport(_)
-            | Self::Idle
+            | Self::NoLoadReport
             | Self::TransferLeader(..)
             | Self::CheckMembership(_)
             | Self::RemoveReplica(..)
@@ -286,12 +296,12 @@ impl Message {
 pub enum Timer {
     Raft(host::Timer),
     /// Processes the server's work queue.
-    Work,
+    RunTask,
     /// Polls for configurations and retransmits.
     Poll,
     Retry,
     /// Starts the next workload operation.
-    Next,
+    NextOperation,
     /// The request with this sequence number timed out.
     Timeout(u32),
     /// Resumes rate-limited migrations.
@@ -299,12 +309,12 @@ pub enum Timer {
 }
 
 tagged!(Timer {
-    0 Raft(a),
-    1 Work,
+    0 Raft(payload),
+    1 RunTask,
     2 Poll,
     3 Retry,
-    4 Next,
-    5 Timeout(a),
+    4 NextOperation,
+    5 Timeout(payload),
     6 Throttle,
 });
 
@@ -313,18 +323,21 @@ pub enum Request {
     Execute(Op),
     /// `None` stops the workload.
     SetWorkload(Option<Rc<Workload>>),
-    Controller(u64, Rc<ControllerCommand>),
+    Controller {
+        id: u64,
+        command: Rc<ControllerCommand>,
+    },
     /// Reads as of this long ago.
     SnapshotRead(Op, Duration),
     Transaction(Box<[Op; 2]>),
 }
 
 tagged!(Request {
-    0 Execute(a),
-    1 SetWorkload(a),
-    2 Controller(a, b),
+    0 Execute(payload),
+    1 SetWorkload(payload),
+    2 Controller { id, command },
     3 SnapshotRead(a, b),
-    4 Transaction(a),
+    4 Transaction(payload),
 });
 
 #[derive(Clone, Debug)]
@@ -372,12 +385,12 @@ tagged!(ShardEvent {
     0 RoleChanged { group, role, term },
     1 Applied { group, index, result },
     2 Rejected { group, shard, key },
-    3 MigrationStarted(a),
+    3 MigrationStarted(payload),
     4 AwaitingKey { group, shard, key },
     5 WritePaused { group, shard, key },
-    6 PlannerIdle(a),
-    7 LeaderTransfer(a),
-    8 ReplicaRemoved(a),
+    6 PlannerIdle(payload),
+    7 LeaderTransfer(payload),
+    8 ReplicaRemoved(payload),
     9 Forwarded { shard, key, to },
-    10 FutureRead(a),
+    10 FutureRead(payload),
 });

@@ -3,10 +3,10 @@
 //! Each entry counts once, when the first replica applies it. Keys are accounted per group rather
 //! than per node in the *ledger*, the runtime's record of who holds each key.
 
+mod attribution;
 mod leaders;
 mod locks;
 mod regions;
-mod work;
 
 use super::app::ApplyResult;
 use super::chunk::{InstalledShard, MigrationChunk};
@@ -41,9 +41,9 @@ pub struct MigrationRecord {
     pub to: GroupId,
     pub decided_at: Time,
     /// When the source stopped serving.
-    pub stopped_at: Option<Time>,
+    pub source_stopped_at: Option<Time>,
     /// When the target started serving.
-    pub started_at: Option<Time>,
+    pub target_started_at: Option<Time>,
     pub deleted_at: Option<Time>,
     pub keys: u64,
     /// Bytes committed to the target's log.
@@ -60,8 +60,8 @@ pub struct MigrationRecord {
 impl MigrationRecord {
     #[must_use]
     pub fn downtime(&self, now: Time) -> Duration {
-        let Some(stopped_at) = self.stopped_at else { return Duration::ZERO };
-        self.started_at.or(self.cancelled_at).unwrap_or(now).since(stopped_at)
+        let Some(source_stopped_at) = self.source_stopped_at else { return Duration::ZERO };
+        self.target_started_at.or(self.cancelled_at).unwrap_or(now).since(source_stopped_at)
     }
 }
 
@@ -71,9 +71,9 @@ pub struct AppliedIndexes(BTreeMap<GroupId, Index>);
 impl AppliedIndexes {
     /// Returns true for the first replica to apply `index`.
     pub fn advance(&mut self, group: GroupId, index: Index) -> bool {
-        let upto = self.0.entry(group).or_default();
-        let is_new = index > *upto;
-        *upto = (*upto).max(index);
+        let highest = self.0.entry(group).or_default();
+        let is_new = index > *highest;
+        *highest = (*highest).max(index);
         is_new
     }
 }
@@ -91,7 +91,7 @@ pub struct ShardMetrics {
     applied: AppliedIndexes,
     pub configurations: Vec<(Time, Rc<Configuration>)>,
     /// In decision order.
-    pub moves: Vec<MigrationRecord>,
+    pub migrations: Vec<MigrationRecord>,
     pub groups: Rc<BTreeMap<GroupId, GroupStatus>>,
     leaders: BTreeMap<GroupId, (Term, NodeId)>,
     /// Targets of requested leadership transfers.
@@ -119,8 +119,8 @@ pub struct ShardMetrics {
     pub draining: Vec<(GroupId, NodeId)>,
     forwarded: u64,
     /// Versions dropped by GC.
-    collected: u64,
-    too_old: u64,
+    collected_versions: u64,
+    too_old_reads: u64,
     pub locks: locks::LockMetrics,
     /// CPU time not attributable to a key.
     pub overhead: Duration,
@@ -143,8 +143,8 @@ impl ShardMetrics {
     /// Shards that no group with a reachable leader serves.
     pub fn unserved(&self) -> impl Iterator<Item = ShardId> + '_ {
         let served = move |shard: &ShardId| {
-            let mut led = self.groups.iter().filter(|(group, _)| self.has_leader(**group));
-            led.any(|(_, it)| {
+            let mut with_leader = self.groups.iter().filter(|(group, _)| self.has_leader(**group));
+            with_leader.any(|(_, it)| {
                 it.serving.contains_key(shard) || self.serves_before_split(it, *shard)
             })
         };
@@ -153,24 +153,24 @@ impl ShardMetrics {
     }
 
     pub fn completed_migrations(&self) -> impl Iterator<Item = &MigrationRecord> + Clone {
-        self.moves.iter().filter(|it| it.started_at.is_some())
+        self.migrations.iter().filter(|it| it.target_started_at.is_some())
     }
 
     #[must_use]
     pub fn readings(&self, now: Time) -> Rc<Vec<GaugeSample>> {
-        let Some(last) = self.latest_config().filter(|_| self.monitor.is_due(now)) else {
+        let Some(latest) = self.latest_config().filter(|_| self.monitor.is_due(now)) else {
             return self.monitor.readings.clone();
         };
         let mut monitor = self.monitor.clone();
-        monitor.sample_until(&last.groups, self.migration_control.rate_limit.is_some(), now);
+        monitor.sample_until(&latest.groups, self.migration_control.rate_limit.is_some(), now);
         monitor.readings
     }
 
     /// Call before recording an event, so that it falls in the right second.
     fn read_gauges(&mut self, now: Time) {
-        if let Some((_, last)) = self.configurations.last() {
+        if let Some((_, latest)) = self.configurations.last() {
             self.monitor.sample_until(
-                &last.groups,
+                &latest.groups,
                 self.migration_control.rate_limit.is_some(),
                 now,
             );
@@ -182,7 +182,7 @@ impl ShardMetrics {
     }
 
     fn migration_mut(&mut self, shard: ShardId, epoch: u32) -> Option<&mut MigrationRecord> {
-        self.moves.iter_mut().rev().find(|it| (it.shard, it.epoch) == (shard, epoch))
+        self.migrations.iter_mut().rev().find(|it| (it.shard, it.epoch) == (shard, epoch))
     }
 
     fn on_configured(
@@ -192,24 +192,26 @@ impl ShardMetrics {
         seq: u32,
         common: &mut CommonMetrics,
     ) {
-        let move_epoch = |shard| Some(self.moves.iter().rev().find(|it| it.shard == shard)?.epoch);
+        let move_epoch =
+            |shard| Some(self.migrations.iter().rev().find(|it| it.shard == shard)?.epoch);
         self.migration_control.apply(next, move_epoch);
-        if let Some(last) = self.latest_config() {
-            let moves = last.moves(next);
-            for (shard, from, to) in moves {
+        if let Some(latest) = self.latest_config() {
+            let migrations = latest.moves(next);
+            for (shard, from, to) in migrations {
                 let (Some(from), Some(to)) = (from, to) else { continue };
                 let epoch = next.epoch;
-                let (stopped_at, started_at, deleted_at, keys, bytes) = (None, None, None, 0, 0);
-                let waits = BTreeMap::new();
+                let (source_stopped_at, target_started_at, deleted_at, keys, bytes) =
+                    (None, None, None, 0, 0);
+                let key_waits = BTreeMap::new();
                 let decided_at = at;
-                self.moves.push(MigrationRecord {
+                self.migrations.push(MigrationRecord {
                     shard,
                     epoch,
                     from,
                     to,
                     decided_at,
-                    stopped_at,
-                    started_at,
+                    source_stopped_at,
+                    target_started_at,
                     deleted_at,
                     keys,
                     bytes,
@@ -217,7 +219,7 @@ impl ShardMetrics {
                     is_verified: false,
                     checksum_failures: 0,
                     progress: MigrationProgress::default(),
-                    key_waits: waits,
+                    key_waits: key_waits,
                 });
             }
         }
@@ -255,20 +257,20 @@ impl ShardMetrics {
         }
     }
 
-    fn on_adopted(&mut self, group: GroupId, adoption: &ConfigTransition, at: Time) {
-        let epoch = adoption.configuration.epoch;
+    fn on_adopted(&mut self, group: GroupId, transition: &ConfigTransition, at: Time) {
+        let epoch = transition.configuration.epoch;
         let status = self.group_mut(group);
         status.epoch = epoch;
-        status.awaiting = adoption.awaited.iter().map(|(shard, _)| *shard).collect();
-        for shard in &adoption.stopped {
+        status.awaiting = transition.awaited.iter().map(|(shard, _)| *shard).collect();
+        for shard in &transition.stopped {
             status.serving.remove(shard);
         }
-        for shard in &adoption.started {
+        for shard in &transition.started {
             status.serving.insert(*shard, ());
         }
-        for shard in &adoption.stopped {
-            if let Some(it) = self.migration_mut(*shard, epoch) {
-                it.stopped_at = Some(at);
+        for shard in &transition.stopped {
+            if let Some(record) = self.migration_mut(*shard, epoch) {
+                record.source_stopped_at = Some(at);
             }
         }
     }
@@ -276,54 +278,65 @@ impl ShardMetrics {
     /// Keys enter the ledger only once the target serves the shard.
     fn on_chunk(&mut self, chunk: &MigrationChunk, at: Time, common: &mut CommonMetrics) {
         self.monitor.record_copy(chunk.bytes());
-        let Some(it) = self.migration_mut(chunk.shard, chunk.epoch) else { return };
-        it.keys = chunk.total_keys;
-        it.bytes += chunk.bytes();
-        it.progress.add(chunk, at);
-        it.is_verified |= chunk.checksum.is_some();
-        if it.started_at.is_none() {
+        let Some(record) = self.migration_mut(chunk.shard, chunk.epoch) else { return };
+        record.keys = chunk.total_keys;
+        record.bytes += chunk.bytes();
+        record.progress.add(chunk, at);
+        record.is_verified |= chunk.checksum.is_some();
+        if record.target_started_at.is_none() {
             return;
         }
         for item in chunk.items.iter() {
             common.ledger.record_replica(ledger_id(chunk.to), item, at);
         }
-        let has = |key: &Key| chunk.items.iter().any(|item| item.key == *key);
+        let matches_key = |key: &Key| chunk.items.iter().any(|item| item.key == *key);
         let migration = (chunk.shard, chunk.epoch);
         self.end_waits(migration, at, |key| {
-            chunk.is_final || chunk.requested_key.as_ref() == Some(key) || has(key)
+            chunk.is_final || chunk.requested_key.as_ref() == Some(key) || matches_key(key)
         });
     }
 
     fn on_checksum_mismatch(&mut self, chunk: &MigrationChunk) {
         self.monitor.record_copy(chunk.bytes());
-        let Some(it) = self.migration_mut(chunk.shard, chunk.epoch) else { return };
-        it.bytes += chunk.bytes();
-        it.checksum_failures += 1;
-        it.progress = MigrationProgress::default();
+        let Some(record) = self.migration_mut(chunk.shard, chunk.epoch) else { return };
+        record.bytes += chunk.bytes();
+        record.checksum_failures += 1;
+        record.progress = MigrationProgress::default();
     }
 
-    fn begin_wait(&mut self, shard: ShardId, key: &Key, is_held: bool, at: Time) {
-        let last = self.moves.iter().rev().find(|it| it.shard == shard && it.stopped_at.is_some());
-        if let Some(it) = last.filter(|it| is_held || it.started_at.is_none()) {
-            let migration = (shard, it.epoch);
+    fn begin_wait(&mut self, shard: ShardId, key: &Key, awaits_fetch: bool, at: Time) {
+        let latest = self
+            .migrations
+            .iter()
+            .rev()
+            .find(|it| it.shard == shard && it.source_stopped_at.is_some());
+        if let Some(record) =
+            latest.filter(|record| awaits_fetch || record.target_started_at.is_none())
+        {
+            let migration = (shard, record.epoch);
             self.waiting.entry(key.clone()).or_insert((at, migration));
         }
     }
 
     fn on_write_paused(&mut self, shard: ShardId, key: &Key, at: Time) {
-        let last = self.moves.iter().rev().find(|it| it.shard == shard);
-        if let Some(it) = last.filter(|it| it.started_at.is_none()) {
-            let migration = (shard, it.epoch);
+        let latest = self.migrations.iter().rev().find(|it| it.shard == shard);
+        if let Some(record) = latest.filter(|record| record.target_started_at.is_none()) {
+            let migration = (shard, record.epoch);
             self.waiting.entry(key.clone()).or_insert((at, migration));
         }
     }
 
     fn longest_open_wait(&self, now: Time) -> Duration {
         let mut longest = Duration::ZERO;
-        for it in self.moves.iter().filter(|it| it.deleted_at.is_none() && !it.progress.is_complete)
+        for record in self
+            .migrations
+            .iter()
+            .filter(|record| record.deleted_at.is_none() && !record.progress.is_complete)
         {
-            let pending =
-                self.waiting.values().filter(|(_, migration)| *migration == (it.shard, it.epoch));
+            let pending = self
+                .waiting
+                .values()
+                .filter(|(_, migration)| *migration == (record.shard, record.epoch));
             longest = pending.map(|(since, _)| now.since(*since)).fold(longest, Duration::max);
         }
         longest
@@ -336,39 +349,44 @@ impl ShardMetrics {
         }
     }
 
-    fn end_waits(&mut self, migration: (ShardId, u32), at: Time, has: impl Fn(&Key) -> bool) {
+    fn end_waits(
+        &mut self,
+        migration: (ShardId, u32),
+        at: Time,
+        matches_key: impl Fn(&Key) -> bool,
+    ) {
         let mut ended = Vec::new();
-        self.waiting.retain(|key, (since, of)| {
-            let ends = *of == migration && has(key);
+        self.waiting.retain(|key, (since, blocked_by)| {
+            let ends = *blocked_by == migration && matches_key(key);
             if ends {
                 ended.push((key.clone(), at.since(*since)));
             }
             !ends
         });
-        let Some(it) = self.migration_mut(migration.0, migration.1) else { return };
-        for (key, span) in ended {
-            let longest = it.key_waits.entry(key).or_default();
-            *longest = span.max(*longest);
+        let Some(record) = self.migration_mut(migration.0, migration.1) else { return };
+        for (key, wait) in ended {
+            let longest = record.key_waits.entry(key).or_default();
+            *longest = wait.max(*longest);
         }
     }
 
     fn on_installed(
         &mut self,
-        it: &InstalledShard,
+        installed: &InstalledShard,
         at: Time,
         seq: u32,
         common: &mut CommonMetrics,
     ) {
-        let InstalledShard { chunk, data, .. } = it;
+        let InstalledShard { chunk, data, .. } = installed;
         let status = self.group_mut(chunk.to);
         status.serving.insert(chunk.shard, ());
         status.awaiting.retain(|shard| *shard != chunk.shard);
         for item in data.items() {
             common.ledger.record_replica(ledger_id(chunk.to), item, at);
         }
-        if let Some(it) = self.migration_mut(chunk.shard, chunk.epoch) {
-            it.started_at = Some(at);
-            let downtime = it.downtime(at);
+        if let Some(record) = self.migration_mut(chunk.shard, chunk.epoch) {
+            record.target_started_at = Some(at);
+            let downtime = record.downtime(at);
             if self.longest_downtime.is_none_or(|(longest, _)| downtime > longest) {
                 self.longest_downtime = Some((downtime, seq));
             }
@@ -381,17 +399,18 @@ impl ShardMetrics {
         &mut self,
         group: GroupId,
         (shard, epoch): (ShardId, u32),
-        starts: bool,
+        resumes_serving: bool,
         at: Time,
     ) {
         let status = self.group_mut(group);
-        if starts {
+        if resumes_serving {
             status.serving.insert(shard, ());
             status.awaiting.retain(|other| *other != shard);
         }
-        let both = self.moves.iter_mut().filter(|it| it.shard == shard && it.epoch >= epoch);
-        for it in both.take(2) {
-            (it.cancelled_at, it.deleted_at) = (Some(at), Some(at));
+        let affected =
+            self.migrations.iter_mut().filter(|it| it.shard == shard && it.epoch >= epoch);
+        for record in affected.take(2) {
+            (record.cancelled_at, record.deleted_at) = (Some(at), Some(at));
         }
         self.end_waits((shard, epoch), at, |_| true);
     }
@@ -399,18 +418,18 @@ impl ShardMetrics {
     fn on_released(
         &mut self,
         outgoing: &OutgoingShard,
-        stops: bool,
+        was_serving: bool,
         at: Time,
         common: &mut CommonMetrics,
     ) {
-        if stops {
+        if was_serving {
             self.group_mut(outgoing.from).serving.remove(&outgoing.shard);
         }
         for item in outgoing.data.items().filter(|item| !self.has_reacquired(outgoing, &item.key)) {
             common.ledger.drop_key(ledger_id(outgoing.from), &item.key, at);
         }
-        if let Some(it) = self.migration_mut(outgoing.shard, outgoing.epoch) {
-            it.deleted_at = Some(at);
+        if let Some(record) = self.migration_mut(outgoing.shard, outgoing.epoch) {
+            record.deleted_at = Some(at);
         }
     }
 }
@@ -449,8 +468,8 @@ impl MetricsCollector for ShardMetrics {
                 (self.has_planner, self.hold_reasons) = (true, hold_reasons.clone());
                 return;
             }
-            ShardEvent::LeaderTransfer(it) => {
-                self.pending_transfers.insert(it.0.region, it.0.to);
+            ShardEvent::LeaderTransfer(transfer) => {
+                self.pending_transfers.insert(transfer.0.region, transfer.0.to);
                 return;
             }
             ShardEvent::ReplicaRemoved(group) => {
@@ -471,35 +490,39 @@ impl MetricsCollector for ShardMetrics {
                 self.record_operation((group, *shard), outcome, at, common);
             }
             ApplyResult::Read(read) => {
-                self.too_old += u64::from(read.outcome == Outcome::Refused);
+                self.too_old_reads += u64::from(read.outcome == Outcome::Refused);
                 self.record_operation((group, read.shard), &read.outcome, at, common);
             }
-            ApplyResult::TxnStep(it) => {
-                if let Some((item, _)) = it.written() {
-                    let is_secondary = it.lock.as_ref().is_some_and(|lock| !lock.is_primary());
+            ApplyResult::TxnStep(step) => {
+                if let Some((item, _)) = step.written() {
+                    let is_secondary = step.lock.as_ref().is_some_and(|lock| !lock.is_primary());
                     common.implicit_ack = is_secondary.then(|| item.clone());
                     self.record_operation(
-                        (group, it.shard),
+                        (group, step.shard),
                         &Outcome::Written(Rc::new(item)),
                         at,
                         common,
                     );
                 }
             }
-            ApplyResult::Collected(_, count) => self.collected += count,
-            ApplyResult::NotServed(_) => self.rejected += u64::from(!self.features.forwards),
-            ApplyResult::Adopted(adoption) => self.on_adopted(group, adoption, at),
-            ApplyResult::Installed(it) => self.on_installed(it, at, seq, common),
+            ApplyResult::Collected { dropped_versions: count, .. } => {
+                self.collected_versions += count
+            }
+            ApplyResult::NotServed(_) => {
+                self.rejected += u64::from(!self.features.forward_requests)
+            }
+            ApplyResult::Adopted(transition) => self.on_adopted(group, transition, at),
+            ApplyResult::Installed(installed) => self.on_installed(installed, at, seq, common),
             ApplyResult::Copied(chunk) => self.on_chunk(chunk, at, common),
             ApplyResult::ChecksumMismatch(chunk) => self.on_checksum_mismatch(chunk),
-            ApplyResult::OutgoingAborted(shard, epoch, starts) => {
-                self.on_aborted(group, (*shard, *epoch), *starts, at);
+            ApplyResult::OutgoingAborted { shard, epoch, resumes_serving } => {
+                self.on_aborted(group, (*shard, *epoch), *resumes_serving, at);
             }
-            ApplyResult::IncomingAborted(shard, _) => {
+            ApplyResult::IncomingAborted { shard, .. } => {
                 self.group_mut(group).awaiting.retain(|other| other != shard);
             }
-            ApplyResult::Released(outgoing, stops) => {
-                self.on_released(outgoing, *stops, at, common);
+            ApplyResult::Released { outgoing, was_serving } => {
+                self.on_released(outgoing, *was_serving, at, common);
             }
             ApplyResult::Executed { .. }
             | ApplyResult::Rejected(..)
@@ -523,14 +546,14 @@ impl MetricsCollector for ShardMetrics {
 
     fn record_completion(
         &mut self,
-        CompletedOp { key, verb, latency: elapsed, is_answered }: &CompletedOp,
+        CompletedOp { key, kind, latency: elapsed, is_answered }: &CompletedOp,
         at: Time,
     ) {
         self.read_gauges(at);
-        let Some(last) = self.latest_config() else { return };
-        let (shard, by_range) = (last.shard(key), last.regions.is_some());
-        let scatters = last.needs_scatter(*verb);
-        let group = last.owner(shard).filter(|_| !scatters);
+        let Some(latest) = self.latest_config() else { return };
+        let (shard, by_range) = (latest.shard(key), latest.regions.is_some());
+        let scatters = latest.needs_scatter(*kind);
+        let group = latest.owner(shard).filter(|_| !scatters);
         self.outages.record_operation(group, is_answered.then_some(*elapsed));
         // Skip operations that never started.
         if *is_answered || *elapsed > Duration::ZERO {
@@ -551,11 +574,14 @@ impl MetricsCollector for ShardMetrics {
     }
 
     fn vacuous_reason(&self, name: &str) -> Option<&'static str> {
-        let is_idle = match name {
-            "shard-downtime" | "key-downtime" => self.moves.iter().all(|it| it.stopped_at.is_none()),
+        let is_unexercised = match name {
+            "shard-downtime" | "key-downtime" => {
+                self.migrations.iter().all(|it| it.source_stopped_at.is_none())
+            }
             _ => name == "shard-bytes",
         };
-        (is_idle && self.completed_migrations().next().is_none()).then_some("no shard was migrated")
+        (is_unexercised && self.completed_migrations().next().is_none())
+            .then_some("no shard was migrated")
     }
 
     fn aggregate<'m>(
@@ -563,7 +589,7 @@ impl MetricsCollector for ShardMetrics {
         clusters: &(impl Iterator<Item = &'m Self> + Clone),
         now: Time,
     ) -> Option<Number> {
-        let sum = |f: &dyn Fn(&Self) -> u64| -> u64 { clusters.clone().map(f).sum() };
+        let sum = |value_of: &dyn Fn(&Self) -> u64| -> u64 { clusters.clone().map(value_of).sum() };
         // Inapplicable metrics are absent rather than zero.
         match name {
             "region-count" | "region-splits" | "region-merges"
@@ -574,19 +600,21 @@ impl MetricsCollector for ShardMetrics {
             "verified-moves" | "checksum-mismatches"
                 if !clusters
                     .clone()
-                    .flat_map(|m| &m.moves)
+                    .flat_map(|metrics| &metrics.migrations)
                     .any(|it| it.is_verified || it.checksum_failures > 0) =>
             {
                 return None;
             }
             "group-count" | "leader-moves" | "replica-moves"
-                if !clusters.clone().any(|m| m.features.group_per_shard) =>
+                if !clusters.clone().any(|metrics| metrics.features.group_per_shard) =>
             {
                 return None;
             }
-            "forwarded" if !clusters.clone().any(|m| m.features.forwards) => return None,
+            "forwarded" if !clusters.clone().any(|metrics| metrics.features.forward_requests) => {
+                return None;
+            }
             "collected-versions" | "snapshot-too-old"
-                if clusters.clone().all(|m| m.features.version_retention.is_none()) =>
+                if clusters.clone().all(|metrics| metrics.features.version_retention.is_none()) =>
             {
                 return None;
             }
@@ -594,75 +622,87 @@ impl MetricsCollector for ShardMetrics {
             _ => {}
         }
         Some(match name {
-            "configurations" => Number::count(sum(&|m| m.configurations.len() as u64)),
-            "shard-moves" => Number::count(sum(&|m| m.completed_migrations().count() as u64)),
+            "configurations" => Number::count(sum(&|metrics| metrics.configurations.len() as u64)),
+            "shard-moves" => {
+                Number::count(sum(&|metrics| metrics.completed_migrations().count() as u64))
+            }
             "cancelled-moves" => {
                 let is_cancelled = |it: &&MigrationRecord| it.cancelled_at.is_some();
                 // Each cancellation marks a migration and its return move.
-                Number::count(sum(&|m| m.moves.iter().filter(is_cancelled).count() as u64 / 2))
+                Number::count(sum(&|metrics| {
+                    metrics.migrations.iter().filter(is_cancelled).count() as u64 / 2
+                }))
             }
-            "verified-moves" => Number::count(sum(&|m| {
-                m.completed_migrations().filter(|it| it.is_verified).count() as u64
+            "verified-moves" => Number::count(sum(&|metrics| {
+                metrics.completed_migrations().filter(|it| it.is_verified).count() as u64
             })),
-            "checksum-mismatches" => {
-                Number::count(sum(&|m| m.moves.iter().map(|it| it.checksum_failures).sum()))
-            }
-            "shard-bytes" => {
-                Number::bytes(sum(&|m| m.completed_migrations().map(|it| it.bytes).sum()))
-            }
+            "checksum-mismatches" => Number::count(sum(&|metrics| {
+                metrics.migrations.iter().map(|it| it.checksum_failures).sum()
+            })),
+            "shard-bytes" => Number::bytes(sum(&|metrics| {
+                metrics.completed_migrations().map(|it| it.bytes).sum()
+            })),
             "shard-downtime" => {
-                let downtime =
-                    clusters.clone().flat_map(|m| m.moves.iter().map(|it| it.downtime(now).0));
+                let downtime = clusters
+                    .clone()
+                    .flat_map(|metrics| metrics.migrations.iter().map(|it| it.downtime(now).0));
                 Number::time(downtime.max().unwrap_or(0))
             }
             "key-downtime" => {
-                let moves = clusters.clone().flat_map(|m| m.moves.iter());
-                let waits = moves.flat_map(|it| it.key_waits.values().map(|span| span.0));
-                let open = clusters.clone().map(|m| m.longest_open_wait(now).0);
-                Number::time(waits.chain(open).max().unwrap_or(0))
+                let migrations = clusters.clone().flat_map(|metrics| metrics.migrations.iter());
+                let waits = migrations.flat_map(|it| it.key_waits.values().map(|wait| wait.0));
+                let ongoing = clusters.clone().map(|metrics| metrics.longest_open_wait(now).0);
+                Number::time(waits.chain(ongoing).max().unwrap_or(0))
             }
-            "wrong-shard-errors" => Number::count(sum(&|m| m.rejected)),
-            "forwarded" => Number::count(sum(&|m| m.forwarded)),
-            "collected-versions" => Number::count(sum(&|m| m.collected)),
-            "snapshot-too-old" => Number::count(sum(&|m| m.too_old)),
+            "wrong-shard-errors" => Number::count(sum(&|metrics| metrics.rejected)),
+            "forwarded" => Number::count(sum(&|metrics| metrics.forwarded)),
+            "collected-versions" => Number::count(sum(&|metrics| metrics.collected_versions)),
+            "snapshot-too-old" => Number::count(sum(&|metrics| metrics.too_old_reads)),
             "write-outage" => {
-                let longest = clusters.clone().map(|m| m.outages.longest(now).0);
+                let longest = clusters.clone().map(|metrics| metrics.outages.longest(now).0);
                 Number::time(longest.max().unwrap_or(0))
             }
             "keys-affected" => {
-                let shares = clusters.clone().map(|m| m.outages.affected_share(now));
-                Number::share(shares.max().unwrap_or(0))
+                let shares = clusters.clone().map(|metrics| metrics.outages.affected_share(now));
+                Number::fraction(shares.max().unwrap_or(0))
             }
             "affected-directly" | "affected-indirectly" => {
-                let hit = sum(&|m| m.outages.degraded_ops[usize::from(name == "affected-indirectly")]);
-                Number::share(fraction_millionths(hit, sum(&|m| m.outages.operations).max(1)))
+                let degraded = sum(&|metrics| {
+                    metrics.outages.degraded_ops[usize::from(name == "affected-indirectly")]
+                });
+                Number::fraction(fraction_millionths(
+                    degraded,
+                    sum(&|metrics| metrics.outages.operations).max(1),
+                ))
             }
-            "alerts" => Number::count(sum(&|m| {
-                m.alerts(now).iter().filter(|it| !it.is_resolved).count() as u64
+            "alerts" => Number::count(sum(&|metrics| {
+                metrics.alerts(now).iter().filter(|it| !it.is_resolved).count() as u64
             })),
-            "unserved" => Number::count(sum(&|m| m.unserved().count() as u64)),
-            "region-count" => Number::count(sum(&|m| {
-                m.latest_config().map_or(0, |it| it.shards().count()) as u64
+            "unserved" => Number::count(sum(&|metrics| metrics.unserved().count() as u64)),
+            "region-count" => Number::count(sum(&|metrics| {
+                metrics.latest_config().map_or(0, |it| it.shards().count()) as u64
             })),
-            "group-count" => {
-                Number::count(sum(&|m| m.latest_config().map_or(0, |it| it.groups.len()) as u64))
-            }
-            "leader-moves" => Number::count(sum(&|m| m.leader_moves)),
+            "group-count" => Number::count(sum(&|metrics| {
+                metrics.latest_config().map_or(0, |it| it.groups.len()) as u64
+            })),
+            "leader-moves" => Number::count(sum(&|metrics| metrics.leader_moves)),
             "replica-moves" => Number::count(sum(&Self::replica_moves)),
-            "region-splits" => Number::count(sum(&|m| m.split_merge_counts().0)),
-            "region-merges" => Number::count(sum(&|m| m.split_merge_counts().1)),
-            "group-load" => {
-                Number::ratio(clusters.clone().map(|m| m.group_load(now)).max().unwrap_or(0))
-            }
+            "region-splits" => Number::count(sum(&|metrics| metrics.split_merge_counts().0)),
+            "region-merges" => Number::count(sum(&|metrics| metrics.split_merge_counts().1)),
+            "group-load" => Number::ratio(
+                clusters.clone().map(|metrics| metrics.group_load(now)).max().unwrap_or(0),
+            ),
             _ => {
-                let Some(at) = GAUGES.iter().position(|it| it.metric == name) else {
+                let Some(gauge_index) = GAUGES.iter().position(|it| it.metric == name) else {
                     return locks::LockMetrics::metric(
                         name,
-                        &mut clusters.clone().map(|m| &m.locks),
+                        &mut clusters.clone().map(|metrics| &metrics.locks),
                     );
                 };
-                let peak = |m: &Self| m.readings(now).iter().map(|it| it.values[at]).max();
-                (GAUGES[at].to_number)(clusters.clone().filter_map(peak).max()?)
+                let peak = |metrics: &Self| {
+                    metrics.readings(now).iter().map(|it| it.values[gauge_index]).max()
+                };
+                (GAUGES[gauge_index].to_number)(clusters.clone().filter_map(peak).max()?)
             }
         })
     }

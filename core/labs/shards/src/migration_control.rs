@@ -37,7 +37,7 @@ impl MigrationControl {
                 self.paused.remove(&shard);
             }
             // A merged-away region cannot be resumed, so its migration would block forever.
-            ConfigChange::Merge(_, absorbed) => drop(self.paused.remove(&absorbed)),
+            ConfigChange::Merge { absorbed, .. } => drop(self.paused.remove(&absorbed)),
             _ => {}
         }
     }
@@ -76,7 +76,7 @@ mod tests {
         for shard in [left, absorbed] {
             control.apply(&next(ConfigChange::Pause(shard)), |_| None);
         }
-        control.apply(&next(ConfigChange::Merge(left, absorbed)), |_| None);
+        control.apply(&next(ConfigChange::Merge { left, absorbed }), |_| None);
         assert!(control.is_paused(left) && !control.is_paused(absorbed));
     }
 }

@@ -43,7 +43,7 @@ pub const GAUGES: [Gauge; 6] = [
     Gauge {
         metric: "size-variance",
         name: "size variance",
-        to_number: Number::share,
+        to_number: Number::fraction,
         threshold: 200_000,
     },
     Gauge {
@@ -55,7 +55,7 @@ pub const GAUGES: [Gauge; 6] = [
     Gauge {
         metric: "scatter-ratio",
         name: "scatter ratio",
-        to_number: Number::share,
+        to_number: Number::fraction,
         threshold: 50_000,
     },
     Gauge { metric: "worst-p99", name: "p99 latency", to_number: time, threshold: 1_000_000 },
@@ -63,34 +63,35 @@ pub const GAUGES: [Gauge; 6] = [
     Gauge {
         metric: "hot-shard",
         name: "hottest group",
-        to_number: Number::share,
+        to_number: Number::fraction,
         threshold: 1_500_000,
     },
 ];
 /// Index into `GAUGES`.
 pub const MIGRATION_RATE: usize = 4;
 const P99: usize = 3;
-const HOT: usize = 5;
+const HOTTEST_GROUP: usize = 5;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct GaugeSample {
     pub values: [i64; GAUGES.len()],
     /// Load exceeded 1.5 times the running mean while migrations were unthrottled.
-    is_rushed: bool,
+    is_unthrottled_under_load: bool,
 }
 
 impl GaugeSample {
     #[must_use]
     pub fn is_alerting(&self, gauge: usize) -> bool {
-        self.values[gauge] > GAUGES[gauge].threshold && (gauge != MIGRATION_RATE || self.is_rushed)
+        self.values[gauge] > GAUGES[gauge].threshold
+            && (gauge != MIGRATION_RATE || self.is_unthrottled_under_load)
     }
 }
 
 #[derive(Clone, Debug, Default)]
 struct IntervalStats {
     latency: Histogram,
-    scattered: u64,
-    copied: u64,
+    scatter_ops: u64,
+    copied_bytes: u64,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -101,7 +102,7 @@ struct GroupStats {
     applied: BTreeMap<NodeId, Index>,
     /// Commit times of entries that some replica may lack.
     commit_times: Vec<(Index, Time)>,
-    newest: Time,
+    last_commit_at: Time,
 }
 
 impl GroupStats {
@@ -110,22 +111,22 @@ impl GroupStats {
     fn lag(&mut self, replicas: &[NodeId]) -> Duration {
         let min_applied = replicas.iter().map(|it| self.applied.get(it).copied()).min().flatten();
         self.commit_times.retain(|(index, _)| Some(*index) > min_applied);
-        self.commit_times.first().map_or(Duration::ZERO, |(_, at)| self.newest.since(*at))
+        self.commit_times.first().map_or(Duration::ZERO, |(_, at)| self.last_commit_at.since(*at))
     }
 }
 
 #[derive(Clone, Debug, Default)]
 pub struct HealthMonitor {
     pub readings: Rc<Vec<GaugeSample>>,
-    second: IntervalStats,
+    interval: IntervalStats,
     groups: BTreeMap<GroupId, GroupStats>,
     operations: u64,
 }
 
 impl HealthMonitor {
     pub fn record_apply(&mut self, (group, node): (GroupId, NodeId), index: Index) {
-        let upto = self.groups.entry(group).or_default().applied.entry(node).or_default();
-        *upto = index.max(*upto);
+        let highest = self.groups.entry(group).or_default().applied.entry(node).or_default();
+        *highest = index.max(*highest);
     }
 
     /// `bytes` is the group's size after the entry.
@@ -136,21 +137,21 @@ impl HealthMonitor {
         bytes: u64,
         at: Time,
     ) {
-        let it = self.groups.entry(group).or_default();
-        (it.bytes, it.newest) = (bytes, at);
-        it.load += u64::from(is_operation);
-        if it.commit_times.last().is_none_or(|(_, last)| at.since(*last) >= LAG_RESOLUTION) {
-            it.commit_times.push((index, at));
+        let stats = self.groups.entry(group).or_default();
+        (stats.bytes, stats.last_commit_at) = (bytes, at);
+        stats.load += u64::from(is_operation);
+        if stats.commit_times.last().is_none_or(|(_, last)| at.since(*last) >= LAG_RESOLUTION) {
+            stats.commit_times.push((index, at));
         }
     }
 
     pub fn record_operation(&mut self, elapsed: Duration, scatters: bool) {
-        self.second.latency.add(elapsed);
-        self.second.scattered += u64::from(scatters);
+        self.interval.latency.add(elapsed);
+        self.interval.scatter_ops += u64::from(scatters);
     }
 
     pub fn record_copy(&mut self, bytes: u64) {
-        self.second.copied += bytes;
+        self.interval.copied_bytes += bytes;
     }
 
     #[must_use]
@@ -166,23 +167,24 @@ impl HealthMonitor {
     }
 
     fn reading(&mut self, groups: &[ReplicaGroup], is_throttled: bool) -> GaugeSample {
-        let IntervalStats { latency, scattered, copied } = core::mem::take(&mut self.second);
+        let IntervalStats { latency, scatter_ops, copied_bytes } =
+            core::mem::take(&mut self.interval);
         let (mut sizes, mut loads, mut lag) = (Vec::new(), Vec::new(), Duration::ZERO);
         for group in groups.iter().filter(|group| group.capacity > 0) {
-            let it = self.groups.entry(group.id).or_default();
+            let stats = self.groups.entry(group.id).or_default();
             // Normalize by capacity.
             let normalize = |size: u64| size.saturating_mul(100) / u64::from(group.capacity);
-            sizes.push(normalize(it.bytes));
-            loads.push(it.load);
-            lag = lag.max(it.lag(&group.machines));
+            sizes.push(normalize(stats.bytes));
+            loads.push(stats.load);
+            lag = lag.max(stats.lag(&group.machines));
         }
         let completed = latency.total();
         // No completions may mean that all requests are stuck, so keep the previous value.
-        let before = self.readings.last().copied().unwrap_or_default().values;
-        let p99 = if completed == 0 { before[P99] } else { latency.quantile(990).0 as i64 };
-        let mut hot = if completed == 0 { 0 } else { before[HOT] };
+        let previous = self.readings.last().copied().unwrap_or_default().values;
+        let p99 = if completed == 0 { previous[P99] } else { latency.quantile(990).0 as i64 };
+        let mut hottest_load = if completed == 0 { 0 } else { previous[HOTTEST_GROUP] };
         if loads.iter().sum::<u64>() >= MIN_OPS_PER_GROUP * loads.len() as u64 {
-            hot = imbalance(&loads).0;
+            hottest_load = imbalance(&loads).0;
             groups.iter().for_each(|group| self.groups.entry(group.id).or_default().load = 0);
         }
         let is_busy = 2 * completed * self.readings.len() as u64 > 3 * self.operations;
@@ -190,44 +192,44 @@ impl HealthMonitor {
         let values = [
             imbalance(&sizes).1,
             lag.0 as i64,
-            fraction_millionths(scattered, completed.max(1)),
+            fraction_millionths(scatter_ops, completed.max(1)),
             p99,
-            copied as i64,
-            hot,
+            copied_bytes as i64,
+            hottest_load,
         ];
-        GaugeSample { values, is_rushed: is_busy && !is_throttled }
+        GaugeSample { values, is_unthrottled_under_load: is_busy && !is_throttled }
     }
 }
 
 /// The times at which alerts fire and clear.
 #[must_use]
 pub fn alerts(readings: &[GaugeSample]) -> Vec<Alert> {
-    let (mut all, mut before) = (Vec::new(), GaugeSample::default());
+    let (mut alerts, mut previous) = (Vec::new(), GaugeSample::default());
     for (second, reading) in (1..).zip(readings) {
-        for (at, gauge) in GAUGES.iter().enumerate() {
-            let is_over = !reading.is_alerting(at);
-            if is_over == before.is_alerting(at) {
-                let (name, shown) = (gauge.name, |value| (gauge.to_number)(value).format());
-                let value = shown(reading.values[at]);
-                let text = match (is_over, at) {
+        for (index, gauge) in GAUGES.iter().enumerate() {
+            let is_resolved = !reading.is_alerting(index);
+            if is_resolved == previous.is_alerting(index) {
+                let (name, format_value) = (gauge.name, |value| (gauge.to_number)(value).format());
+                let value = format_value(reading.values[index]);
+                let text = match (is_resolved, index) {
                     (true, _) => format!("alert resolved: {name} {value}"),
                     (false, MIGRATION_RATE) => {
                         format!("alert: {name} {value}/s, unthrottled under high load")
                     }
                     (false, _) => {
-                        format!("alert: {name} {value}, above {}", shown(gauge.threshold))
+                        format!("alert: {name} {value}, above {}", format_value(gauge.threshold))
                     }
                 };
-                all.push(Alert {
+                alerts.push(Alert {
                     at: Time(second * SAMPLE_INTERVAL.0),
                     text,
-                    is_resolved: is_over,
+                    is_resolved: is_resolved,
                 });
             }
         }
-        before = *reading;
+        previous = *reading;
     }
-    all
+    alerts
 }
 
 #[cfg(test)]
@@ -272,7 +274,8 @@ mod tests {
             }
             monitor.sample_until(&groups(), false, Time(second * SAMPLE_INTERVAL.0));
         }
-        let hot: Vec<i64> = monitor.readings.iter().map(|it| it.values[HOT]).collect();
-        assert_eq!(hot[8..], [0, 2_000_000]);
+        let hottest_load: Vec<i64> =
+            monitor.readings.iter().map(|it| it.values[HOTTEST_GROUP]).collect();
+        assert_eq!(hottest_load[8..], [0, 2_000_000]);
     }
 }

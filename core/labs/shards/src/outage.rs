@@ -9,14 +9,14 @@ use shardlab_raft::host::GroupId;
 use shardlab_storage::Key;
 
 /// Outages and operations that last longer than this count as user-visible.
-const NOTICEABLE: Duration = Duration::seconds(1);
+const IMPACT_THRESHOLD: Duration = Duration::seconds(1);
 
 #[derive(Clone, Debug, Default)]
 pub struct OutageTracker {
     /// Preloaded keys, flagged once affected. Tracked by key because shards split and merge.
     keys: Rc<Vec<(Key, bool)>>,
     affected: u64,
-    open: BTreeMap<GroupId, Outage>,
+    ongoing: BTreeMap<GroupId, Outage>,
     longest: Duration,
     affected_groups: BTreeMap<GroupId, ()>,
     pub operations: u64,
@@ -38,28 +38,30 @@ impl OutageTracker {
 
     pub fn begin(&mut self, group: GroupId, owns: impl Fn(&Key) -> bool, at: Time) {
         let indexed = (0..).zip(&*self.keys);
-        let fresh = || {
+        let new_outage = || {
             let affected = indexed.filter(|(_, (key, affected))| !affected && owns(key));
             Outage { since: at, keys: affected.map(|(index, _)| index).collect() }
         };
-        self.open.entry(group).or_insert_with(fresh);
+        self.ongoing.entry(group).or_insert_with(new_outage);
         self.affected_groups.insert(group, ());
     }
 
     /// `group` is `None` for a scatter; `elapsed` is `None` for a failure.
     pub fn record_operation(&mut self, group: Option<GroupId>, elapsed: Option<Duration>) {
         self.operations += 1;
-        if !self.affected_groups.is_empty() && elapsed.is_none_or(|elapsed| elapsed > NOTICEABLE) {
+        if !self.affected_groups.is_empty()
+            && elapsed.is_none_or(|elapsed| elapsed > IMPACT_THRESHOLD)
+        {
             let is_direct = group.is_some_and(|group| self.affected_groups.contains_key(&group));
             self.degraded_ops[usize::from(!is_direct)] += 1;
         }
     }
 
     pub fn end(&mut self, group: GroupId, at: Time) {
-        let Some(outage) = self.open.remove(&group) else { return };
-        let span = at.since(outage.since);
-        self.longest = self.longest.max(span);
-        if span <= NOTICEABLE || outage.keys.is_empty() {
+        let Some(outage) = self.ongoing.remove(&group) else { return };
+        let duration = at.since(outage.since);
+        self.longest = self.longest.max(duration);
+        if duration <= IMPACT_THRESHOLD || outage.keys.is_empty() {
             return;
         }
         let keys = Rc::make_mut(&mut self.keys);
@@ -74,17 +76,17 @@ impl OutageTracker {
 
     #[must_use]
     pub fn longest(&self, now: Time) -> Duration {
-        let open = self.open.values().map(|it| now.since(it.since));
-        open.max().unwrap_or_default().max(self.longest)
+        let ongoing = self.ongoing.values().map(|it| now.since(it.since));
+        ongoing.max().unwrap_or_default().max(self.longest)
     }
 
     /// Share of preloaded keys unwritable for over a second, in millionths.
     #[must_use]
     pub fn affected_share(&self, now: Time) -> i64 {
-        let open = self.open.values().filter(|it| now.since(it.since) > NOTICEABLE);
-        let all = self.keys.len() as u64;
-        let affected = self.affected + open.map(|it| it.keys.len() as u64).sum::<u64>();
-        fraction_millionths(affected.min(all), all.max(1))
+        let ongoing = self.ongoing.values().filter(|it| now.since(it.since) > IMPACT_THRESHOLD);
+        let key_count = self.keys.len() as u64;
+        let affected = self.affected + ongoing.map(|it| it.keys.len() as u64).sum::<u64>();
+        fraction_millionths(affected.min(key_count), key_count.max(1))
     }
 }
 
@@ -96,8 +98,8 @@ mod tests {
     fn outage_lasts_until_election() {
         let mut outages = OutageTracker::default();
         outages.register_keys(["a", "b", "c", "x"].into_iter().map(Key::new));
-        let last = |key: &Key| key.text() > "m";
-        outages.begin(GroupId(1), last, Time(1_000_000));
+        let owns_key = |key: &Key| key.text() > "m";
+        outages.begin(GroupId(1), owns_key, Time(1_000_000));
         assert_eq!(outages.affected_share(Time(1_500_000)), 0);
         assert_eq!(outages.longest(Time(3_000_000)), Duration::seconds(2));
         outages.end(GroupId(1), Time(4_000_000));
@@ -107,7 +109,7 @@ mod tests {
             (Duration::seconds(3), 250_000)
         );
         // Each key counts once.
-        outages.begin(GroupId(2), last, Time(10_000_000));
+        outages.begin(GroupId(2), owns_key, Time(10_000_000));
         assert_eq!(outages.affected_share(Time(20_000_000)), 250_000);
     }
 }

@@ -22,15 +22,15 @@ impl MigrationProgress {
     pub fn add(&mut self, chunk: &MigrationChunk, at: Time) {
         self.total_keys = chunk.total_keys;
         // Only first-round chunks count towards copied keys.
-        let is_first =
+        let is_first_round =
             chunk.start.from_version == 0 && !chunk.is_dual_write && chunk.requested_key.is_none();
-        let keys = if is_first { chunk.key_count() } else { 0 };
+        let keys = if is_first_round { chunk.key_count() } else { 0 };
         self.copied_keys = (self.copied_keys + keys).min(self.total_keys);
-        self.first_round_done |= is_first && chunk.end.from_version > 0;
+        self.first_round_done |= is_first_round && chunk.end.from_version > 0;
         self.is_complete |= chunk.is_final;
         self.started_at = self.started_at.or(Some(at));
         self.recent.push_back((at, keys, chunk.bytes()));
-        while self.recent.front().is_some_and(|(then, ..)| at.since(*then) > WINDOW) {
+        while self.recent.front().is_some_and(|(arrived_at, ..)| at.since(*arrived_at) > WINDOW) {
             self.recent.pop_front();
         }
     }
@@ -64,9 +64,9 @@ mod tests {
 
     #[test]
     fn estimates_remaining_time() {
-        let item = |at: u64| Item {
-            key: Key::new(&alloc::format!("k{at}")),
-            version: Version(at),
+        let item = |index: u64| Item {
+            key: Key::new(&alloc::format!("k{index}")),
+            version: Version(index),
             value: Value::Text("v".into()),
         };
         let items: Vec<Item> = (0..10).map(item).collect();

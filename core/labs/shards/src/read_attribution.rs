@@ -8,17 +8,17 @@ impl ReadAttribution<ShardEvent> for Process {
         match message {
             // Reads go through the log, but Raft traffic is not attributed because groups share
             // envelopes.
-            Message::Request(_, call) => {
-                let reads = call.operation.verb.is_read();
-                MessageRole::Request { op: call.op, is_read: reads, propagates: false }
+            Message::Request(_, request) => {
+                let is_read = request.operation.kind.is_read();
+                MessageRole::Request { op: request.op, is_read: is_read, propagates: false }
             }
             Message::Response { op, .. }
             | Message::NotLeader { op, .. }
-            | Message::Locked(op, _)
+            | Message::Locked { op, .. }
             | Message::NotServed { op, .. } => MessageRole::Response(*op),
-            Message::TxnResponse(it) => MessageRole::Response(it.request.op),
+            Message::TxnResponse(result) => MessageRole::Response(result.request.op),
             Message::Raft(_)
-            | Message::Label(_)
+            | Message::RaftSummary(_)
             | Message::Forward(_)
             | Message::GetConfigurations { .. }
             | Message::Configurations(_)
@@ -29,10 +29,10 @@ impl ReadAttribution<ShardEvent> for Process {
             | Message::DualWriteAck { .. }
             | Message::AbortMigration { .. }
             | Message::MigrationAborted { .. }
-            | Message::Controller(..)
-            | Message::GetLoad(_)
+            | Message::Controller { .. }
+            | Message::GetLoad { .. }
             | Message::LoadReport(_)
-            | Message::Idle
+            | Message::NoLoadReport
             | Message::TransferLeader(..)
             | Message::CheckMembership(_)
             | Message::RemoveReplica(..)

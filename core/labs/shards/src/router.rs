@@ -40,7 +40,7 @@ pub struct RouterConfig {
 
 #[derive(Clone, Debug)]
 pub struct ShardRouter {
-    store: RouterConfig,
+    settings: RouterConfig,
     client: ClientId,
     configuration: Rc<Configuration>,
     leaders: BTreeMap<GroupId, NodeId>,
@@ -51,7 +51,7 @@ pub struct ShardRouter {
     refresh_count: usize,
     /// Keyed by sequence number.
     unresolved: BTreeMap<u32, txn::UnresolvedTxn>,
-    routing_hint: ValueCache,
+    value_cache: ValueCache,
     breaker: CircuitBreaker,
     timeout: Duration,
 }
@@ -59,7 +59,7 @@ pub struct ShardRouter {
 #[derive(Clone, Debug)]
 pub struct PendingRequest {
     request: Rc<ClientRequest>,
-    hops: u32,
+    redirects: u32,
     /// Start time or latest timeout.
     since: Time,
     scan: Option<Box<ScanCursor>>,
@@ -80,7 +80,7 @@ impl ShardRouter {
     }
 
     fn refresh_config(&mut self, ctx: &mut ProcessContext<'_>) {
-        let controllers = &self.store.controllers;
+        let controllers = &self.settings.controllers;
         if controllers.is_empty() {
             return;
         }
@@ -119,7 +119,7 @@ impl ShardRouter {
             self.configuration.epoch,
         );
         let holder =
-            holder.filter(|it| self.breaker.open_groups(now).all(|unanswered| unanswered != it.id));
+            holder.filter(|it| self.breaker.open_groups(now).all(|open_group| open_group != it.id));
         let holder = holder.filter(|it| Some(it.id) != self.configuration.owner(shard));
         if self.previous_owners.get(&shard).is_some_and(|it| it.id == rejected_by) {
             let previous_owners = Rc::make_mut(&mut self.previous_owners);
@@ -178,14 +178,14 @@ impl ShardRouter {
     }
 
     fn adopt(&mut self, next: Rc<Configuration>) {
-        let last = core::mem::replace(&mut self.configuration, next);
-        for shard in last.shards() {
-            let (old_owner, new_owner) = (last.owner(shard), self.configuration.owner(shard));
-            let is_kept =
+        let previous = core::mem::replace(&mut self.configuration, next);
+        for shard in previous.shards() {
+            let (old_owner, new_owner) = (previous.owner(shard), self.configuration.owner(shard));
+            let has_earlier_owner =
                 || self.previous_owners.get(&shard).is_some_and(|it| Some(it.id) != new_owner);
             if let Some(old_owner) = old_owner
-                .filter(|_| old_owner != new_owner && !is_kept())
-                .and_then(|it| last.group(it))
+                .filter(|_| old_owner != new_owner && !has_earlier_owner())
+                .and_then(|it| previous.group(it))
             {
                 Rc::make_mut(&mut self.previous_owners).insert(shard, old_owner.clone());
             }
@@ -197,13 +197,18 @@ impl ShardRouter {
     }
 
     /// Sends a request to the group's presumed leader.
-    fn call(&mut self, group: GroupId, request: Rc<ClientRequest>, ctx: &mut ProcessContext<'_>) {
+    fn send_to_leader(
+        &mut self,
+        group: GroupId,
+        request: Rc<ClientRequest>,
+        ctx: &mut ProcessContext<'_>,
+    ) {
         let machines = self.machines(group).unwrap_or_default();
         if machines.is_empty() {
             return self.refresh_config(ctx);
         }
-        let any = machines[ctx.rng.below(machines.len() as u64) as usize];
-        let to = *self.leaders.entry(group).or_insert(any);
+        let random_replica = machines[ctx.rng.below(machines.len() as u64) as usize];
+        let to = *self.leaders.entry(group).or_insert(random_replica);
         ctx.send(to, Message::Request(group, request));
     }
 
@@ -218,9 +223,9 @@ impl ShardRouter {
 
     fn rotate_leader(&mut self, group: GroupId) {
         let Some(machines) = self.machines(group) else { return };
-        let now = self.leaders.get(&group);
-        let at = machines.iter().position(|it| Some(it) == now).unwrap_or(0);
-        if let Some(next) = machines.get((at + 1) % machines.len().max(1)) {
+        let current = self.leaders.get(&group);
+        let index = machines.iter().position(|it| Some(it) == current).unwrap_or(0);
+        if let Some(next) = machines.get((index + 1) % machines.len().max(1)) {
             self.leaders.insert(group, *next);
         }
     }
@@ -229,7 +234,7 @@ impl ShardRouter {
 impl From<ClientTimer> for Timer {
     fn from(timer: ClientTimer) -> Self {
         match timer {
-            ClientTimer::Next => Self::Next,
+            ClientTimer::NextOp => Self::NextOperation,
             ClientTimer::Timeout(op) => Self::Timeout(op),
         }
     }
@@ -250,7 +255,7 @@ impl Router for ShardRouter {
 
     fn boot(config: &Rc<ClientConfig>, ctx: &mut ProcessContext<'_>) -> (Self, u32) {
         let router = Self {
-            store: config.router.clone(),
+            settings: config.router.clone(),
             client: ctx.rng.next_u64(),
             configuration: config.router.initial_config.clone(),
             leaders: BTreeMap::new(),
@@ -258,7 +263,7 @@ impl Router for ShardRouter {
             previous_owners: Rc::default(),
             refresh_count: 0,
             unresolved: BTreeMap::new(),
-            routing_hint: ValueCache::default(),
+            value_cache: ValueCache::default(),
             breaker: CircuitBreaker::new(config.router.breaker_threshold),
             timeout: config.timeout,
         };
@@ -267,9 +272,9 @@ impl Router for ShardRouter {
 
     fn client_timer(timer: Timer) -> Option<ClientTimer> {
         match timer {
-            Timer::Next => Some(ClientTimer::Next),
+            Timer::NextOperation => Some(ClientTimer::NextOp),
             Timer::Timeout(op) => Some(ClientTimer::Timeout(op)),
-            Timer::Raft(_) | Timer::Work | Timer::Poll | Timer::Throttle | Timer::Retry => None,
+            Timer::Raft(_) | Timer::RunTask | Timer::Poll | Timer::Throttle | Timer::Retry => None,
         }
     }
 
@@ -281,18 +286,18 @@ impl Router for ShardRouter {
                 ClientCommand::Execute([op].into(), Some(staleness))
             }
             Request::SetWorkload(workload) => ClientCommand::SetWorkload(workload),
-            Request::Controller(..) => ClientCommand::Other,
+            Request::Controller { .. } => ClientCommand::Other,
         }
     }
 
     fn generate_op(
         &mut self,
-        (verb, key): (OpKind, Key),
+        (kind, key): (OpKind, Key),
         workload: &Workload,
         generated: &mut u64,
         rng: &mut Rng,
     ) -> Op {
-        self.routing_hint.generate_op((verb, key), workload, generated, rng)
+        self.value_cache.generate_op((kind, key), workload, generated, rng)
     }
 
     fn generate_batch(
@@ -302,7 +307,10 @@ impl Router for ShardRouter {
         generated: &mut u64,
         rng: &mut Rng,
     ) -> OneOrTwo<Op> {
-        if self.store.txn_ppm > 0 && op.verb == OpKind::Put && rng.bernoulli(self.store.txn_ppm) {
+        if self.settings.txn_ppm > 0
+            && op.kind == OpKind::Put
+            && rng.bernoulli(self.settings.txn_ppm)
+        {
             let key = workload.keys.key(workload.keys.sample(
                 OpKind::Put,
                 rng,
@@ -326,23 +334,24 @@ impl Router for ShardRouter {
         staleness: Option<Duration>,
         ctx: &mut ProcessContext<'_>,
     ) -> PendingRequest {
-        let (what, step) = self.first_step(ops, ctx);
-        let region = self.region(&what.key);
+        let (client_op, step) = self.first_step(ops, ctx);
+        let region = self.region(&client_op.key);
         // All retries and scan rounds share one read timestamp.
-        let staleness = staleness.or(self.store.read_staleness).filter(|_| what.verb.is_read());
-        let at = staleness.map(|staleness| MvccTimestamp::before(ctx.wall, staleness));
-        let (scan, unanswered) = (ScanCursor::for_op(&what), BTreeMap::new());
+        let staleness =
+            staleness.or(self.settings.read_staleness).filter(|_| client_op.kind.is_read());
+        let timestamp = staleness.map(|staleness| MvccTimestamp::before(ctx.wall, staleness));
+        let (scan, unanswered) = (ScanCursor::for_op(&client_op), BTreeMap::new());
         PendingRequest {
             request: Rc::new(ClientRequest {
                 client: self.client,
                 op,
-                operation: what,
+                operation: client_op,
                 region,
-                timestamp: at,
+                timestamp: timestamp,
                 step,
             }),
             primary_lock_ts: MvccTimestamp(0),
-            hops: 0,
+            redirects: 0,
             since: ctx.now,
             scan,
             unanswered,
@@ -353,25 +362,25 @@ impl Router for ShardRouter {
     fn is_historical(&self, staleness: Option<&Duration>) -> bool {
         staleness
             .copied()
-            .or(self.store.read_staleness)
+            .or(self.settings.read_staleness)
             .is_some_and(|staleness| staleness > Duration::ZERO)
     }
 
     fn send(&mut self, op: u32, operation: &mut InFlightOp<Self>, ctx: &mut ProcessContext<'_>) {
-        let at = operation.route_state.request.timestamp;
+        let timestamp = operation.route_state.request.timestamp;
         if let PendingRequest { scan: Some(scan), unanswered, .. } = &mut operation.route_state {
             for (group, shard) in self.scan_targets(scan).iter() {
                 if unanswered.insert(*group, ()).is_none() {
-                    let (what, region) =
+                    let (client_op, region) =
                         (Op::scan(scan.from.clone(), scan.remaining), Some(*shard));
-                    self.call(
+                    self.send_to_leader(
                         *group,
                         Rc::new(ClientRequest {
                             client: self.client,
                             op,
-                            operation: what,
+                            operation: client_op,
                             region,
-                            timestamp: at,
+                            timestamp: timestamp,
                             step: None,
                         }),
                         ctx,
@@ -384,33 +393,37 @@ impl Router for ShardRouter {
         if operation.route_state.request.region != region {
             Rc::make_mut(&mut operation.route_state.request).region = region;
         }
-        let call = operation.route_state.request.clone();
-        let Some(group) = self.group(&call.operation.key) else { return self.refresh_config(ctx) };
-        self.call(group, call, ctx);
+        let request = operation.route_state.request.clone();
+        let Some(group) = self.group(&request.operation.key) else {
+            return self.refresh_config(ctx);
+        };
+        self.send_to_leader(group, request, ctx);
     }
 
     fn handle_message(
         &mut self,
         from: NodeId,
         message: Message,
-        open: &mut BTreeMap<u32, InFlightOp<Self>>,
+        in_flight: &mut BTreeMap<u32, InFlightOp<Self>>,
         ctx: &mut ProcessContext<'_>,
     ) -> Option<(u32, ResponseAction<OneOrTwo<Outcome>>)> {
         match message {
             Message::Response { op, outcome: Outcome::Rows(rows) } => {
                 let PendingRequest { scan: Some(scan), unanswered, .. } =
-                    &mut open.get_mut(&op)?.route_state
+                    &mut in_flight.get_mut(&op)?.route_state
                 else {
                     return None;
                 };
                 scan.add_response(&rows)?;
-                rows.parts.iter().for_each(|part| self.confirm_owner(ShardId(*part as u16), from));
-                let store = &self.configuration;
+                rows.partitions
+                    .iter()
+                    .for_each(|part| self.confirm_owner(ShardId(*part as u16), from));
+                let config = &self.configuration;
                 let owner =
-                    rows.parts.first().and_then(|it| self.serving_group(ShardId(*it as u16)));
+                    rows.partitions.first().and_then(|it| self.serving_group(ShardId(*it as u16)));
                 owner.into_iter().for_each(|group| self.breaker.record_success(group));
-                if store.regions.is_some()
-                    || store.shards().all(|shard| scan.has_responded(shard.0.into()))
+                if config.regions.is_some()
+                    || config.shards().all(|shard| scan.has_responded(shard.0.into()))
                 {
                     unanswered.clear();
                     return Some((op, scan.finish_round(&rows)));
@@ -421,27 +434,27 @@ impl Router for ShardRouter {
                 Some((op, ResponseAction::Continue))
             }
             Message::Response { op, outcome } => {
-                self.on_response(&open.get(&op)?.route_state.request.operation.key, from);
+                self.on_response(&in_flight.get(&op)?.route_state.request.operation.key, from);
                 Some((op, ResponseAction::Complete([outcome].into())))
             }
-            Message::TxnResponse(it) => {
-                self.mark_resolved(&it);
-                let op = it.request.op;
-                Some((op, self.on_txn_response(from, &it, open.get_mut(&op)?, ctx)?))
+            Message::TxnResponse(result) => {
+                self.mark_resolved(&result);
+                let op = result.request.op;
+                Some((op, self.on_txn_response(from, &result, in_flight.get_mut(&op)?, ctx)?))
             }
-            Message::Locked(op, key) => {
-                let pending = &mut open.get_mut(&op)?.route_state;
+            Message::Locked { op, key } => {
+                let pending = &mut in_flight.get_mut(&op)?.route_state;
                 pending.unanswered.retain(|group, ()| self.leaders.get(group) != Some(&from));
                 self.on_response(&key, from);
                 Some((op, ResponseAction::RetryAfter(RETRY_BACKOFF)))
             }
             Message::NotLeader { op, group, leader } => {
-                let pending = &mut open.get_mut(&op)?.route_state;
+                let pending = &mut in_flight.get_mut(&op)?.route_state;
                 // Stale reply: another node has been tried since.
                 if self.leaders.get(&group) != Some(&from) {
                     return None;
                 }
-                pending.hops += 1;
+                pending.redirects += 1;
                 // A group that stays leaderless for a whole timeout counts as timed out.
                 if ctx.now.since(pending.since) >= self.timeout {
                     pending.since = ctx.now;
@@ -452,31 +465,33 @@ impl Router for ShardRouter {
                     Some(leader) => drop(self.leaders.insert(group, leader)),
                     None => self.rotate_leader(group),
                 }
-                let immediately = leader.is_some() && !pending.hops.is_multiple_of(MAX_REDIRECTS);
+                let immediately =
+                    leader.is_some() && !pending.redirects.is_multiple_of(MAX_REDIRECTS);
                 if !immediately {
                     self.clear_overrides(group);
                 }
                 Some((op, ResponseAction::Redirect((!immediately).then_some(RETRY_BACKOFF))))
             }
             Message::NotServed { op, epoch, hint } => {
-                let pending = &mut open.get_mut(&op)?.route_state;
+                let pending = &mut in_flight.get_mut(&op)?.route_state;
                 pending.unanswered.retain(|group, ()| self.leaders.get(group) != Some(&from));
                 self.refresh_config(ctx);
-                let follow_hint = self.follow_hint(pending, (epoch, hint), ctx.now);
-                pending.hops += u32::from(follow_hint);
-                let immediately = follow_hint && !pending.hops.is_multiple_of(MAX_REDIRECTS);
+                let has_alternative = self.follow_hint(pending, (epoch, hint), ctx.now);
+                pending.redirects += u32::from(has_alternative);
+                let immediately =
+                    has_alternative && !pending.redirects.is_multiple_of(MAX_REDIRECTS);
                 Some((op, ResponseAction::Redirect((!immediately).then_some(RETRY_BACKOFF))))
             }
             Message::Configurations(list) => {
-                if let Some(last) = list.last()
-                    && last.epoch > self.configuration.epoch
+                if let Some(latest) = list.last()
+                    && latest.epoch > self.configuration.epoch
                 {
-                    self.adopt(last.clone());
+                    self.adopt(latest.clone());
                 }
                 // A configuration from a data node means that it forwarded the request and no
                 // longer serves the shard.
-                if !self.store.controllers.contains(&from) {
-                    for operation in open.values() {
+                if !self.settings.controllers.contains(&from) {
+                    for operation in in_flight.values() {
                         let shard =
                             self.configuration.shard(&operation.route_state.request.operation.key);
                         if self.route_overrides.remove(&shard).is_some() {
@@ -487,7 +502,7 @@ impl Router for ShardRouter {
                 None
             }
             Message::Raft(_)
-            | Message::Label(_)
+            | Message::RaftSummary(_)
             | Message::Request(..)
             | Message::Forward(_)
             | Message::GetConfigurations { .. }
@@ -498,10 +513,10 @@ impl Router for ShardRouter {
             | Message::DualWriteAck { .. }
             | Message::AbortMigration { .. }
             | Message::MigrationAborted { .. }
-            | Message::Controller(..)
-            | Message::GetLoad(_)
+            | Message::Controller { .. }
+            | Message::GetLoad { .. }
             | Message::LoadReport(_)
-            | Message::Idle
+            | Message::NoLoadReport
             | Message::TransferLeader(..)
             | Message::CheckMembership(_)
             | Message::RemoveReplica(..)
@@ -527,7 +542,7 @@ impl Router for ShardRouter {
 
     fn should_fail_fast(&self, ops: &OneOrTwo<Op>, now: Time) -> bool {
         let ops = ops.as_ref();
-        let scatters = ops.iter().any(|op| self.configuration.needs_scatter(op.verb));
+        let scatters = ops.iter().any(|op| self.configuration.needs_scatter(op.kind));
         let is_needed = |group: GroupId| match scatters {
             true => self.configuration.shards().any(|it| self.serving_group(it) == Some(group)),
             false => ops.iter().any(|op| self.group(&op.key) == Some(group)),
@@ -544,6 +559,6 @@ impl Router for ShardRouter {
     }
 
     fn record_outcome(&mut self, op: &Op, outcome: &Outcome) {
-        self.routing_hint.record_outcome(op, outcome);
+        self.value_cache.record_outcome(op, outcome);
     }
 }

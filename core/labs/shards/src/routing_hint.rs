@@ -39,11 +39,11 @@ impl Rejections {
         let mut group = hint.group;
         self.0.insert(group, (epoch, hint));
         for _ in 0..self.0.len() {
-            let (holder, until) = self.0.get(&group)?.1.holder.as_ref()?;
-            if *until > client_epoch {
+            let (holder, handoff_epoch) = self.0.get(&group)?.1.holder.as_ref()?;
+            if *handoff_epoch > client_epoch {
                 return None;
             }
-            if self.0.get(&holder.id).is_none_or(|(epoch, _)| epoch < until) {
+            if self.0.get(&holder.id).is_none_or(|(epoch, _)| epoch < handoff_epoch) {
                 return Some(holder);
             }
             group = holder.id;
@@ -58,17 +58,17 @@ mod tests {
 
     /// Next target at epoch 4. Each rejection is (group, epoch, holder, handoff epoch).
     fn next(rejections: &[(u32, u32, u32, u32)]) -> Option<u32> {
-        let (mut seen, mut next) = (Rejections::default(), None);
-        for &(group, epoch, id, until) in rejections {
+        let (mut history, mut next) = (Rejections::default(), None);
+        for &(group, epoch, id, handoff_epoch) in rejections {
             let holder = ReplicaGroup {
                 id: GroupId(id),
                 capacity: 100,
                 machines: Rc::default(),
                 home: None,
             };
-            let (group, holder) = (GroupId(group), Some((holder, until)));
+            let (group, holder) = (GroupId(group), Some((holder, handoff_epoch)));
             let hint = Rc::new(RoutingHint { group, shard: ShardId(0), holder });
-            next = seen.next_target(epoch, hint, 4).map(|it| it.id.0);
+            next = history.next_target(epoch, hint, 4).map(|it| it.id.0);
         }
         next
     }

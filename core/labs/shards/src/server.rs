@@ -55,7 +55,7 @@ pub struct ServerConfig {
     pub lock_ttl: Duration,
     pub strategy: MigrationStrategy,
     /// Send a checksum with each migration's final chunk.
-    pub verifies: bool,
+    pub verify_checksums: bool,
     /// `None` disables automatic splitting, merging and balancing.
     pub policy: Option<PlannerPolicy>,
     pub features: StoreFeatures,
@@ -67,12 +67,12 @@ struct InFlightRequest {
     group: GroupId,
     entry_id: EntryId,
     client: NodeId,
-    call: Rc<ClientRequest>,
+    client_request: Rc<ClientRequest>,
 }
 
 #[derive(Clone, Debug)]
 enum Task {
-    Propose(GroupId, u64, ShardCommand),
+    Propose { group: GroupId, digest: u64, command: ShardCommand },
     Host(host::Request<ShardsApp>),
     Client(NodeId, GroupId, Rc<ClientRequest>),
 }
@@ -100,7 +100,7 @@ pub struct Server {
     disk_id: Option<u64>,
     disk_announced_at: Option<Time>,
     /// Local replicas have been created up to this epoch.
-    placed_epoch: usize,
+    replicas_created_epoch: usize,
     in_flight: Vec<InFlightRequest>,
     tasks: VecDeque<Task>,
     /// Keyed by digest, to suppress duplicate proposals.
@@ -153,19 +153,20 @@ impl Server {
         let seed = ctx.rng.next_u64();
         let host_config = Rc::new(host::Config { seed, ..(*config.host).clone() });
         let host = {
-            let mut inner = Context::new(ctx.id, ctx.now, ctx.rng, &mut effects);
-            (inner.wall, inner.completed_writes) = (ctx.wall, ctx.completed_writes);
-            Host::boot(&host_config, durable, &mut inner)
+            let mut host_ctx = Context::new(ctx.id, ctx.now, ctx.rng, &mut effects);
+            (host_ctx.wall, host_ctx.completed_writes) = (ctx.wall, ctx.completed_writes);
+            Host::boot(&host_config, durable, &mut host_ctx)
         };
         let mut server = Self {
             config: config.clone(),
             host,
             configurations: Vec::from([config.initial_config.clone()]),
-            polled_controller: ctx.id.index(), poll_answered: true,
+            polled_controller: ctx.id.index(),
+            poll_answered: true,
             pending_commands: Vec::new(),
             disk_id: durable.disk_id,
             disk_announced_at: None,
-            placed_epoch: 1,
+            replicas_created_epoch: 1,
             in_flight: Vec::new(),
             tasks: VecDeque::new(),
             proposed: BTreeMap::new(),
@@ -210,24 +211,24 @@ impl Server {
             Input::Message { from, message: Message::Raft(message) } => {
                 return self.step_host(Input::Message { from, message }, None, ctx);
             }
-            Input::Message { from, message: Message::Request(group, call) } => {
-                return self.handle_request(from, group, &call, ctx);
+            Input::Message { from, message: Message::Request(group, client_request) } => {
+                return self.handle_request(from, group, &client_request, ctx);
             }
-            Input::Message { message: Message::Forward(it), .. } => {
-                return self.on_forwarded(&it, ctx);
+            Input::Message { message: Message::Forward(forwarded), .. } => {
+                return self.on_forwarded(&forwarded, ctx);
             }
             Input::Timer(Timer::Raft(timer)) => {
                 return self.step_host(Input::Timer(timer), None, ctx);
             }
-            Input::Timer(Timer::Work) => return self.run_next_task(ctx),
+            Input::Timer(Timer::RunTask) => return self.run_next_task(ctx),
             Input::Message { from, message } => self.receive(from, message, ctx),
             Input::Timer(Timer::Poll) => self.poll(ctx),
             Input::Timer(Timer::Throttle) => self.reconcile_all(ctx),
-            Input::Timer(Timer::Retry | Timer::Next | Timer::Timeout(_)) => {}
+            Input::Timer(Timer::Retry | Timer::NextOperation | Timer::Timeout(_)) => {}
             Input::Request { id, request } => {
                 ctx.reply(id, Reply::Accepted);
-                if let Request::Controller(number, order) = request {
-                    self.on_command(number, order, ctx);
+                if let Request::Controller { id, command } = request {
+                    self.on_command(id, command, ctx);
                 }
             }
             Input::WriteFailed(_) => return ctx.halt(),
@@ -238,7 +239,7 @@ impl Server {
     /// Call before issuing a write, or the timer would wait for that write.
     fn schedule_tasks(&self, ctx: &mut ProcessContext<'_>) {
         if !self.tasks.is_empty() {
-            ctx.set_timer(Timer::Work, Duration::ZERO);
+            ctx.set_timer(Timer::RunTask, Duration::ZERO);
         }
     }
 
@@ -264,9 +265,9 @@ impl Server {
     ) {
         let mut effects = core::mem::take(&mut self.effect_buffer);
         {
-            let mut inner = Context::new(ctx.id, ctx.now, ctx.rng, &mut effects);
-            (inner.wall, inner.completed_writes) = (ctx.wall, ctx.completed_writes);
-            self.host.step(input, &mut inner);
+            let mut host_ctx = Context::new(ctx.id, ctx.now, ctx.rng, &mut effects);
+            (host_ctx.wall, host_ctx.completed_writes) = (ctx.wall, ctx.completed_writes);
+            self.host.step(input, &mut host_ctx);
         }
         self.process_effects(effects, client, ctx);
     }
@@ -283,17 +284,17 @@ impl Server {
         for effect in &effects {
             match effect {
                 Effect::Reply { reply: host::Reply::Group(reply), .. } => {
-                    let Some((group, client, call)) = client else { continue };
+                    let Some((group, client, client_request)) = client else { continue };
                     match reply {
                         RaftReply::Proposed(entry_id) => {
                             self.in_flight.push(InFlightRequest {
                                 group,
                                 entry_id: *entry_id,
                                 client,
-                                call: call.clone(),
+                                client_request: client_request.clone(),
                             });
                         }
-                        _ => self.reply_not_leader(group, client, call.op, ctx),
+                        _ => self.reply_not_leader(group, client, client_request.op, ctx),
                     }
                 }
                 Effect::Trace(host::HostEvent::Raft(
@@ -335,15 +336,15 @@ impl Server {
         let request = match self.tasks.pop_front() {
             None => return,
             Some(Task::Host(request)) => request,
-            Some(Task::Client(client, group, call)) => {
-                self.handle_request(client, group, &call, ctx);
+            Some(Task::Client(client, group, client_request)) => {
+                self.handle_request(client, group, &client_request, ctx);
                 return self.schedule_tasks(ctx);
             }
-            Some(Task::Propose(group, digest, command)) => {
+            Some(Task::Propose { group, digest, command }) => {
                 let (mut digests, mut commands) = (Vec::from([digest]), Vec::from([command]));
-                while let Some(Task::Propose(next, ..)) = self.tasks.front()
+                while let Some(Task::Propose { group: next, .. }) = self.tasks.front()
                     && *next == group
-                    && let Some(Task::Propose(_, digest, command)) = self.tasks.pop_front()
+                    && let Some(Task::Propose { digest, command, .. }) = self.tasks.pop_front()
                 {
                     digests.push(digest);
                     commands.push(command);
@@ -368,53 +369,60 @@ impl Server {
         &mut self,
         client: NodeId,
         group: GroupId,
-        call: &Rc<ClientRequest>,
+        client_request: &Rc<ClientRequest>,
         ctx: &mut ProcessContext<'_>,
     ) {
-        let Some(member) =
+        let Some(replica) =
             self.local_leader(group).filter(|_| self.in_flight.len() < MAX_IN_FLIGHT)
         else {
-            return self.reply_not_leader(group, client, call.op, ctx);
+            return self.reply_not_leader(group, client, client_request.op, ctx);
         };
-        let ahead =
-            call.timestamp.map_or(Duration::ZERO, |at| Time(at.to_duration().0).since(ctx.wall));
-        if ahead > MAX_CLOCK_OFFSET {
-            ctx.trace(ShardEvent::FutureRead(ahead));
-            return ctx.send(client, Message::Response { op: call.op, outcome: Outcome::Refused });
+        let clock_offset = client_request
+            .timestamp
+            .map_or(Duration::ZERO, |at| Time(at.to_duration().0).since(ctx.wall));
+        if clock_offset > MAX_CLOCK_OFFSET {
+            ctx.trace(ShardEvent::FutureRead(clock_offset));
+            return ctx.send(
+                client,
+                Message::Response { op: client_request.op, outcome: Outcome::Refused },
+            );
         }
-        let store = &member.state().store;
-        let shard = store.configuration().map(|_| store.shard_for(call));
+        let store = &replica.state().store;
+        let shard = store.configuration().map(|_| store.shard_for(client_request));
         match shard {
             Some(shard) if store.serves(shard) => {
-                let scans = matches!(call.operation.verb, OpKind::Scan(_));
-                if !scans && store.fetch_source(shard, &call.operation.key).is_some() {
-                    return self.block_on_key(client, (group, shard), call, ctx);
+                let is_scan = matches!(client_request.operation.kind, OpKind::Scan(_));
+                if !is_scan && store.fetch_source(shard, &client_request.operation.key).is_some() {
+                    return self.block_on_key(client, (group, shard), client_request, ctx);
                 }
-                if self.defer_if_paused(client, (group, shard), call, ctx) {
+                if self.defer_if_paused(client, (group, shard), client_request, ctx) {
                     return;
                 }
             }
-            Some(shard) if self.should_forward(call) => {
-                return self.forward_or_hold(client, (group, shard), call, None, ctx);
+            Some(shard) if self.should_forward(client_request) => {
+                return self.forward_or_hold(client, (group, shard), client_request, None, ctx);
             }
             _ => {
-                let (shard, key) = (shard.unwrap_or_default(), call.operation.key.clone());
-                ctx.send(client, self.not_served(call, group, shard));
+                let (shard, key) =
+                    (shard.unwrap_or_default(), client_request.operation.key.clone());
+                ctx.send(client, self.not_served(client_request, group, shard));
                 ctx.trace(ShardEvent::Rejected { group, shard, key });
                 return;
             }
         }
         if let Some(shard) = shard {
-            self.record_load((group, shard), &call.operation.key, ctx);
+            self.record_load((group, shard), &client_request.operation.key, ctx);
         }
-        let mut entry = call.clone();
-        if self.config.features.version_retention.is_some() && !call.operation.verb.is_read() {
+        let mut entry = client_request.clone();
+        if self.config.features.version_retention.is_some()
+            && !client_request.operation.kind.is_read()
+        {
             Rc::make_mut(&mut entry).timestamp =
                 Some(MvccTimestamp::before(ctx.wall, Duration::ZERO));
         }
         let propose = RaftRequest::Propose(Vec::from([ShardCommand::Client(entry)]));
         let request = host::Request::Group(group, propose);
-        let client = Some((group, client, call));
+        let client = Some((group, client, client_request));
         self.step_host(Input::Request { id: RequestId(0), request }, client, ctx);
     }
 
@@ -432,8 +440,8 @@ impl Server {
     }
 
     fn remote_leader(&self, group: GroupId, self_id: NodeId) -> Option<NodeId> {
-        let member = self.host.member(group)?;
-        member.node().leader().filter(|leader| *leader != self_id)
+        let replica = self.host.member(group)?;
+        replica.node().leader().filter(|leader| *leader != self_id)
     }
 
     fn respond(
@@ -443,18 +451,19 @@ impl Server {
         result: &ApplyResult,
         ctx: &mut ProcessContext<'_>,
     ) {
-        let predicate = |open: &InFlightRequest| open.group == group && open.entry_id == entry_id;
-        let at = self.in_flight.iter().position(predicate);
-        let open = at.map(|at| self.in_flight.swap_remove(at));
-        let waiter = open.as_ref().map(|it| (it.client, it.call.op));
+        let predicate =
+            |pending: &InFlightRequest| pending.group == group && pending.entry_id == entry_id;
+        let index = self.in_flight.iter().position(predicate);
+        let pending = index.map(|index| self.in_flight.swap_remove(index));
+        let waiter = pending.as_ref().map(|it| (it.client, it.client_request.op));
         if let ApplyResult::TxnStep(_) | ApplyResult::Locked(_) = result {
             return self.respond_txn(group, waiter, result, ctx);
         }
         if self.mirror_write(group, waiter, result, ctx) {
             return;
         }
-        let Some(InFlightRequest { client, call, .. }) = open else { return };
-        let op = call.op;
+        let Some(InFlightRequest { client, client_request, .. }) = pending else { return };
+        let op = client_request.op;
         match result {
             ApplyResult::Executed { outcome, .. } => {
                 ctx.send(client, Message::Response { op, outcome: outcome.clone() });
@@ -463,17 +472,17 @@ impl Server {
                 ctx.send(client, Message::Response { op, outcome: read.outcome.clone() });
             }
             // The request was logged after the entry that handed the shard off.
-            ApplyResult::NotServed(_) if self.should_forward(&call) => {
-                self.tasks.push_back(Task::Client(client, group, call));
+            ApplyResult::NotServed(_) if self.should_forward(&client_request) => {
+                self.tasks.push_back(Task::Client(client, group, client_request));
             }
             ApplyResult::NotServed(shard) => {
-                ctx.send(client, self.not_served(&call, group, *shard));
+                ctx.send(client, self.not_served(&client_request, group, *shard));
                 // With forwarding on, metrics cannot infer a rejection from the entry alone.
-                if self.config.features.forwards {
+                if self.config.features.forward_requests {
                     ctx.trace(ShardEvent::Rejected {
                         group,
                         shard: *shard,
-                        key: call.operation.key.clone(),
+                        key: client_request.operation.key.clone(),
                     });
                 }
             }
@@ -485,8 +494,9 @@ impl Server {
     /// Rejects requests whose log position was taken by another entry.
     fn fail_superseded(&mut self, ctx: &mut ProcessContext<'_>) {
         let host = &self.host;
-        let is_superseded = |open: &InFlightRequest| {
-            host.member(open.group).is_none_or(|it| it.node().applied() >= open.entry_id.index)
+        let is_superseded = |pending: &InFlightRequest| {
+            host.member(pending.group)
+                .is_none_or(|it| it.node().applied() >= pending.entry_id.index)
         };
         if !self.in_flight.iter().any(is_superseded) {
             return;
@@ -494,8 +504,8 @@ impl Server {
         let (superseded, remaining): (Vec<InFlightRequest>, Vec<InFlightRequest>) =
             core::mem::take(&mut self.in_flight).into_iter().partition(is_superseded);
         self.in_flight = remaining;
-        for open in superseded {
-            self.reply_not_leader(open.group, open.client, open.call.op, ctx);
+        for pending in superseded {
+            self.reply_not_leader(pending.group, pending.client, pending.client_request.op, ctx);
         }
     }
 
@@ -508,7 +518,7 @@ impl Server {
                 self.send_configurations(from, after, latest_only, ctx);
             }
             Message::Configurations(list) => self.on_configurations(&list, ctx),
-            Message::Controller(number, order) => self.on_command(number, order, ctx),
+            Message::Controller { id, command } => self.on_command(id, command, ctx),
             Message::Chunk(chunk) => self.on_chunk(from, &chunk, ctx),
             Message::ChunkAck { shard, epoch, cursor, target_ready, .. } => {
                 self.on_chunk_ack((shard, epoch), (*cursor, target_ready), ctx);
@@ -530,18 +540,18 @@ impl Server {
                 self.on_fetch(from, group, (shard, epoch), &key, ctx);
             }
             Message::Redirect { group, leader } => self.on_redirect(group, leader, ctx),
-            Message::GetLoad(number) => self.on_get_load(from, number, ctx),
+            Message::GetLoad { epoch } => self.on_get_load(from, epoch, ctx),
             Message::LoadReport(report) => self.planner.record_report(from, Some(&report), ctx.now),
-            Message::Idle => self.planner.record_report(from, None, ctx.now),
+            Message::NoLoadReport => self.planner.record_report(from, None, ctx.now),
             Message::TransferLeader(group, to) => {
                 self.queue_raft_request(group, RaftRequest::Transfer(to));
             }
             Message::CheckMembership(group) => self.on_check_membership(from, group, ctx),
             Message::RemoveReplica(group, index) => self.on_remove_replica(group, index, ctx),
-            Message::TxnResponse(it) => self.on_txn_status(&it, ctx.id),
+            Message::TxnResponse(result) => self.on_txn_status(&result, ctx.id),
             Message::Raft(_)
-            | Message::Label(_)
-            | Message::Locked(..)
+            | Message::RaftSummary(_)
+            | Message::Locked { .. }
             | Message::Request(..)
             | Message::Forward(_)
             | Message::Response { .. }
@@ -557,8 +567,8 @@ impl Server {
         latest_only: bool,
         ctx: &mut ProcessContext<'_>,
     ) {
-        let Some(member) = self.host.member(CONTROLLER) else { return };
-        let newer = member.state().controller.after(after);
+        let Some(replica) = self.host.member(CONTROLLER) else { return };
+        let newer = replica.state().controller.configs_after(after);
         let newer = match latest_only {
             true => &newer[newer.len().saturating_sub(1)..],
             false => &newer[..newer.len().min(CONFIG_BATCH_SIZE)],

@@ -18,7 +18,7 @@ const MAX_REPLICAS: u64 = 9;
 const MAX_INITIAL_REGIONS: u64 = 500;
 const MIN_POLL_INTERVAL: Duration = Duration::millis(5);
 
-pub(super) const NO_VERSIONS: &str =
+pub(super) const MVCC_REQUIRED: &str =
     "snapshot reads require MVCC; enable it as in `shards 3 regions, versions 5s`";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -36,16 +36,16 @@ pub struct Spec {
     pub poll_interval: Duration,
     pub strategy: MigrationStrategy,
     /// Verify migrations by checksum.
-    pub verifies: bool,
+    pub verify_checksums: bool,
     /// Log size that triggers a snapshot.
-    pub log_bytes: u64,
+    pub max_log_bytes: u64,
     /// Consecutive timeouts that open a client's circuit breaker.
     pub breaker_threshold: Option<u32>,
     /// `None` disables MVCC.
     pub version_retention: Option<Duration>,
     pub read_staleness: Option<Duration>,
     /// Hold or forward requests for migrating shards instead of rejecting them.
-    pub forwards: bool,
+    pub forward_requests: bool,
     /// Workload puts per million that become two-key transactions.
     pub txn_ppm: u32,
     pub lock_ttl: Duration,
@@ -59,9 +59,9 @@ pub(super) fn parse_snapshot(reader: &mut Reader<'_, '_>) -> ParseResult<Duratio
     if reader.peek().is_none_or(|token| token.raw == ",") {
         return Ok(Duration::ZERO);
     }
-    let ago = reader.duration("a snapshot age such as `2s ago`")?;
+    let staleness = reader.duration("a snapshot age such as `2s ago`")?;
     reader.accept("ago");
-    Ok(ago)
+    Ok(staleness)
 }
 
 const DEFAULT_LIMITS: RegionLimits = RegionLimits {
@@ -85,12 +85,12 @@ impl Default for Spec {
             controllers: 3,
             poll_interval: Duration::millis(100),
             strategy: MigrationStrategy::default(),
-            verifies: false,
-            log_bytes: 64 << 10,
+            verify_checksums: false,
+            max_log_bytes: 64 << 10,
             breaker_threshold: None,
             version_retention: None,
             read_staleness: None,
-            forwards: false,
+            forward_requests: false,
             txn_ppm: 0,
             lock_ttl: Duration::seconds(1),
         }
@@ -103,10 +103,10 @@ impl Spec {
             "poll" => {
                 reader.next_token();
                 reader.accept("every");
-                self.poll_interval =
-                    reader.duration("a poll interval")?;
+                self.poll_interval = reader.duration("a poll interval")?;
                 if self.poll_interval < MIN_POLL_INTERVAL {
-                    return reader.expected(&format!("a poll interval of at least {MIN_POLL_INTERVAL}"));
+                    return reader
+                        .expected(&format!("a poll interval of at least {MIN_POLL_INTERVAL}"));
                 }
             }
             "moves" | "move" => {
@@ -124,19 +124,19 @@ impl Spec {
             }
             "verify" => {
                 reader.next_token();
-                self.verifies = true;
+                self.verify_checksums = true;
             }
             "snapshot" | "snapshots" => {
                 reader.next_token();
                 reader.accept("every");
-                self.log_bytes = reader.bytes("a maximum log size", 1_000_000_000)?;
-                if self.log_bytes < 100 {
+                self.max_log_bytes = reader.bytes("a maximum log size", 1_000_000_000)?;
+                if self.max_log_bytes < 100 {
                     return reader.expected("a maximum log size of at least 100B");
                 }
             }
             "forward" => {
                 reader.next_token();
-                self.forwards = true;
+                self.forward_requests = true;
             }
             "pairs" => {
                 reader.next_token();
@@ -158,23 +158,24 @@ impl Spec {
             }
             "breaker" => {
                 reader.next_token();
-                let what = "a number of consecutive timeouts";
-                self.breaker_threshold = Some(reader.count(what, 1, 1_000)? as u32);
+                let expected = "a number of consecutive timeouts";
+                self.breaker_threshold = Some(reader.count(expected, 1, 1_000)? as u32);
             }
             "split-size" => {
                 reader.next_token();
-                self.limits.split_bytes =
-                    reader.bytes("a maximum region size", 1_000_000_000)?;
+                self.limits.split_bytes = reader.bytes("a maximum region size", 1_000_000_000)?;
                 self.limits.merge_bytes = self.limits.split_bytes / 4;
             }
             "split-load" => {
                 reader.next_token();
                 if !reader.line().tokens.iter().any(|it| matches!(it.raw, "region" | "regions")) {
-                    reader.warn(String::from("`split-load` has no effect on hash shards; use \
-                     regions, as in `shards 1 region, split-load 100/s`"));
+                    reader.warn(String::from(
+                        "`split-load` has no effect on hash shards; use \
+                     regions, as in `shards 1 region, split-load 100/s`",
+                    ));
                 }
-                let what = "a request rate such as `100/s`";
-                self.limits.split_load = (reader.amount(what, Unit::Rate)? / 1_000_000).max(1);
+                let expected = "a request rate such as `100/s`";
+                self.limits.split_load = (reader.amount(expected, Unit::Rate)? / 1_000_000).max(1);
             }
             "balance" => {
                 reader.next_token();
@@ -184,7 +185,8 @@ impl Spec {
                 };
                 let Some((balance, _)) = BALANCE_MODES.iter().find(|(_, known)| *known == keyword)
                 else {
-                    return reader.expected_next("one of `load`, `count`, `size`, `group-per-shard`, `off`");
+                    return reader
+                        .expected_next("one of `load`, `count`, `size`, `group-per-shard`, `off`");
                 };
                 self.balance = Some(*balance);
                 reader.next_token();
@@ -196,15 +198,12 @@ impl Spec {
 
     /// Reads `5 machines` and the like.
     fn parse_count(&mut self, reader: &mut Reader<'_, '_>) -> ParseResult<()> {
-        let is_word = reader.peek_text().starts_with(char::is_alphabetic);
-        let count = if is_word {
-            0
-        } else {
-            reader.count("a count or an option", 0, 1_000_000)?
-        };
-        let what = reader.peek_text();
-        if let "shards" | "shard" | "regions" | "region" = what {
-            let by_range = what.starts_with("region");
+        let lacks_count = reader.peek_text().starts_with(char::is_alphabetic);
+        let count =
+            if lacks_count { 0 } else { reader.count("a count or an option", 0, 1_000_000)? };
+        let option = reader.peek_text();
+        if let "shards" | "shard" | "regions" | "region" = option {
+            let by_range = option.starts_with("region");
             if self.has_explicit_count && by_range != self.by_range {
                 return reader.fail(String::from(
                     "`shards` (hash sharding) and `regions` (range sharding) are mutually exclusive",
@@ -213,7 +212,7 @@ impl Spec {
             (self.has_explicit_count, self.by_range) = (true, by_range);
         }
         reader.next_token();
-        let (number, max) = match what {
+        let (field, max) = match option {
             "machines" | "machine" | "nodes" | "node" => (&mut self.machines, MAX_MACHINES),
             "groups" | "group" => (&mut self.groups, MAX_INITIAL_GROUPS),
             "shards" | "shard" => (&mut self.shards, MAX_SHARDS),
@@ -230,10 +229,9 @@ impl Spec {
             }
         };
         if !(1..=max).contains(&count) {
-            return reader
-                .fail(format!("expected 1 to {max} {what}, as in `3 {what}`"));
+            return reader.fail(format!("expected 1 to {max} {option}, as in `3 {option}`"));
         }
-        *number = count as u32;
+        *field = count as u32;
         Ok(())
     }
 
@@ -245,8 +243,8 @@ impl Spec {
         } else {
             BalanceMode::Off
         });
-        let decides = self.by_range || balance != BalanceMode::Off;
-        decides.then_some(PlannerPolicy { limits: self.limits, balance })
+        let is_automatic = self.by_range || balance != BalanceMode::Off;
+        is_automatic.then_some(PlannerPolicy { limits: self.limits, balance })
     }
 
     #[must_use]
@@ -254,18 +252,19 @@ impl Spec {
         let group_per_shard = self.balance == Some(BalanceMode::GroupPerShard);
         StoreFeatures {
             version_retention: self.version_retention,
-            forwards: self.forwards,
+            forward_requests: self.forward_requests,
             group_per_shard,
         }
     }
 
     pub fn validate(&self, reader: &mut Reader<'_, '_>) -> ParseResult<()> {
         if self.version_retention.is_some() && !self.by_range {
-            return reader
-                .fail(String::from("`versions` requires range sharding, as in `3 regions, versions 5s`"));
+            return reader.fail(String::from(
+                "`versions` requires range sharding, as in `3 regions, versions 5s`",
+            ));
         }
         if self.read_staleness.is_some() && self.version_retention.is_none() {
-            return reader.fail(String::from(NO_VERSIONS));
+            return reader.fail(String::from(MVCC_REQUIRED));
         }
         if self.replicas > self.machines {
             return reader.fail(format!(
@@ -281,24 +280,24 @@ impl Spec {
 mod tests {
     use super::*;
 
-    fn read(text: &str) -> Result<Spec, String> {
-        let lines = shardlab_base::text::token::lines(text);
-        let mut problems = Vec::new();
-        let mut reader = Reader::new(&lines[0], &mut problems);
+    fn parse(text: &str) -> Result<Spec, String> {
+        let lines = shardlab_base::text::token::tokenize(text);
+        let mut diagnostics = Vec::new();
+        let mut reader = Reader::new(&lines[0], &mut diagnostics);
         let mut spec = Spec::default();
-        let mut done = spec.parse_option(&mut reader);
-        while done.is_ok() && reader.accept(",") {
-            done = spec.parse_option(&mut reader);
+        let mut result = spec.parse_option(&mut reader);
+        while result.is_ok() && reader.accept(",") {
+            result = spec.parse_option(&mut reader);
         }
-        match done.and_then(|()| spec.validate(&mut reader)) {
+        match result.and_then(|()| spec.validate(&mut reader)) {
             Ok(()) => Ok(spec),
-            Err(_) => Err(problems.remove(0).message),
+            Err(_) => Err(diagnostics.remove(0).message),
         }
     }
 
     #[test]
     fn parses_options() {
-        let spec = read("4 machines, 2 groups, 12 shards, 1 replica, 1 controller, poll 20ms")
+        let spec = parse("4 machines, 2 groups, 12 shards, 1 replica, 1 controller, poll 20ms")
             .expect("options should parse");
         assert_eq!((spec.machines, spec.groups, spec.shards), (4, 2, 12));
         assert_eq!(
@@ -309,7 +308,7 @@ mod tests {
 
     #[test]
     fn regions_default_to_load_balancing() {
-        let policy = |text| read(text).expect("options should parse").policy();
+        let policy = |text| parse(text).expect("options should parse").policy();
         assert_eq!(policy("10 shards"), None);
         assert_eq!(
             policy("10 shards, balance count").map(|it| it.balance),
@@ -320,19 +319,19 @@ mod tests {
         let custom = custom.expect("range sharding should enable the planner");
         assert_eq!((custom.balance, custom.limits.split_load), (BalanceMode::Off, 50));
         assert_eq!((custom.limits.split_bytes, custom.limits.merge_bytes), (40_000, 10_000));
-        assert!(read("balance weight").is_err_and(|message| message.contains("one of `load`")));
+        assert!(parse("balance weight").is_err_and(|message| message.contains("one of `load`")));
     }
 
     #[test]
     fn rejects_invalid_options() {
-        let refused = |text| read(text).map(|_| ()).unwrap_err();
-        assert!(refused("2 machines").contains("one per replica"));
-        assert!(refused("0 shards").contains("1 to 1000"));
-        assert!(refused("5 vnodes").contains("unknown option `vnodes`"));
-        assert!(refused("foo").contains("expected one of: machines"));
-        assert!(refused("versions 1s").contains("requires range sharding"));
-        assert!(refused("1 region, reads snapshot 1s ago").contains("require MVCC"));
-        assert!(refused("poll 1ms").contains("poll interval of at least"));
-        assert!(refused("10 shards, 2 regions").contains("mutually exclusive"));
+        let error_of = |text| parse(text).map(|_| ()).unwrap_err();
+        assert!(error_of("2 machines").contains("one per replica"));
+        assert!(error_of("0 shards").contains("1 to 1000"));
+        assert!(error_of("5 vnodes").contains("unknown option `vnodes`"));
+        assert!(error_of("foo").contains("expected one of: machines"));
+        assert!(error_of("versions 1s").contains("requires range sharding"));
+        assert!(error_of("1 region, reads snapshot 1s ago").contains("require MVCC"));
+        assert!(error_of("poll 1ms").contains("poll interval of at least"));
+        assert!(error_of("10 shards, 2 regions").contains("mutually exclusive"));
     }
 }

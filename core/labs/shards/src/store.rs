@@ -74,7 +74,7 @@ pub struct StoreFeatures {
     /// `None` disables MVCC.
     pub version_retention: Option<Duration>,
     /// Hold or forward requests for migrating shards.
-    pub forwards: bool,
+    pub forward_requests: bool,
     /// Also enables leader and replica movement.
     pub group_per_shard: bool,
 }
@@ -107,9 +107,9 @@ pub enum ShardPhase {
 
 tagged!(ShardPhase {
     0 Serving,
-    1 Awaited(a),
+    1 Awaited(payload),
     2 HandedOff,
-    3 Fetching(a),
+    3 Fetching(payload),
 });
 
 impl ShardPhase {
@@ -227,8 +227,9 @@ impl GroupStore {
         let local = self.shards.get(&shard)?;
         let ShardPhase::Fetching(from) = local.phase else { return None };
         let copy = self.incoming.get(&(shard, self.epoch()));
-        let has = |it: &IncomingShard| it.cursor.has_passed(key) || it.fetched.contains_key(key);
-        (local.data.item(key).is_none() && !copy.is_some_and(has)).then_some(from)
+        let has_key =
+            |it: &IncomingShard| it.cursor.has_passed(key) || it.fetched.contains_key(key);
+        (local.data.item(key).is_none() && !copy.is_some_and(has_key)).then_some(from)
     }
 
     /// True if no shard is incomplete, so the next configuration can be adopted.
@@ -251,9 +252,9 @@ impl GroupStore {
     }
 
     /// Executes a request. Fails with the shard ID if the key cannot be served here.
-    pub fn call(&mut self, request: &ClientRequest) -> Result<(ShardId, ExecResult), ShardId> {
+    pub fn execute(&mut self, request: &ClientRequest) -> Result<(ShardId, ExecResult), ShardId> {
         let shard = self.shard_for(request);
-        if let OpKind::Scan(count) = request.operation.verb {
+        if let OpKind::Scan(count) = request.operation.kind {
             return Ok((
                 shard,
                 ExecResult::Executed(self.scan(shard, &request.operation.key, count).ok_or(shard)?),
@@ -270,14 +271,14 @@ impl GroupStore {
     #[cold]
     pub fn adopt(&mut self, next: &Rc<Configuration>) -> Option<ConfigTransition> {
         let current = self.configuration.clone()?;
-        let follows = match self.bugs.contains(Bug::SkipConfiguration) {
+        let is_successor = match self.bugs.contains(Bug::SkipConfiguration) {
             true => next.epoch > current.epoch,
             false => next.epoch == current.epoch + 1,
         };
-        if !follows || !self.is_settled() {
+        if !is_successor || !self.is_settled() {
             return None;
         }
-        let before: Vec<ShardId> = self.served().collect();
+        let served_before: Vec<ShardId> = self.served().collect();
         self.apply_split_or_merge(next);
         let (mut awaited, mut outgoing) = (Vec::new(), Vec::new());
         for (shard, from, to) in current.moves(next) {
@@ -298,8 +299,8 @@ impl GroupStore {
         }
         self.configuration = Some(next.clone());
         let served = |shard: &ShardId| self.serves(*shard);
-        let stopped = before.iter().copied().filter(|shard| !served(shard)).collect();
-        let started = self.served().filter(|shard| !before.contains(shard)).collect();
+        let stopped = served_before.iter().copied().filter(|shard| !served(shard)).collect();
+        let started = self.served().filter(|shard| !served_before.contains(shard)).collect();
         Some(ConfigTransition { configuration: next.clone(), stopped, started, awaited, outgoing })
     }
 
@@ -308,7 +309,7 @@ impl GroupStore {
         let data = match self.bugs {
             bugs if bugs.contains(Bug::LoseDedup) => Rc::new(local.data.without_dedup()),
             bugs if bugs.contains(Bug::LoseVersions) => Rc::new(local.data.without_history()),
-            bugs if bugs.contains(Bug::ForgetReads) => Rc::new(local.data.without_read_ts()),
+            bugs if bugs.contains(Bug::LoseReadTimestamp) => Rc::new(local.data.without_read_ts()),
             _ => local.data.clone(),
         };
         let outgoing = OutgoingShard { shard, epoch, from: self.id, to, data };
@@ -326,15 +327,15 @@ impl GroupStore {
             return None;
         }
         let is_current = epoch == self.epoch();
-        let fetches = is_current && !self.awaits(shard);
+        let is_fetching = is_current && !self.awaits(shard);
         let copy = self.incoming.entry((shard, epoch)).or_default();
-        if let Some(key) = chunk.requested_key.as_ref().filter(|_| fetches) {
+        if let Some(key) = chunk.requested_key.as_ref().filter(|_| is_fetching) {
             copy.fetched.insert(key.clone(), ());
             self.backfill(chunk);
             return Some(InstallResult::Copied);
         }
         if chunk.is_dual_write {
-            if fetches {
+            if is_fetching {
                 return None;
             }
             copy.apply_dual_write(chunk, self.keep_versions);
@@ -353,7 +354,7 @@ impl GroupStore {
             return Some(InstallResult::Copied);
         }
         copy.cursor = chunk.end.clone();
-        if fetches {
+        if is_fetching {
             // Clients are already writing here, so verify the received items rather than the
             // contents.
             copy.received_checksum =
@@ -380,7 +381,7 @@ impl GroupStore {
         copy.data.apply_handoff(handoff);
         self.had_lock |= !copy.data.locks().is_empty();
         let data = Rc::new(core::mem::take(&mut copy.data));
-        let starts = !self.serves(shard);
+        let starts_serving = !self.serves(shard);
         let phase = match chunk.is_final {
             true => ShardPhase::Serving,
             false => ShardPhase::Fetching(chunk.from),
@@ -392,7 +393,7 @@ impl GroupStore {
         Some(InstallResult::Installed(InstalledShard {
             chunk: chunk.clone(),
             data,
-            starts_serving: starts,
+            starts_serving: starts_serving,
         }))
     }
 
@@ -445,7 +446,7 @@ impl GroupStore {
             self.incoming.values().map(|it| StableHasher::of(&(&it.cursor, it.data.digest())));
         let cancelled =
             self.aborted_incoming.keys().chain(self.aborted_outgoing.keys()).map(StableHasher::of);
-        let all = shards.chain(outgoing_shards).chain(incoming).chain(cancelled);
-        all.fold(u64::from(self.epoch()), |sum, one| StableHasher::of(&(sum, one)))
+        let digests = shards.chain(outgoing_shards).chain(incoming).chain(cancelled);
+        digests.fold(u64::from(self.epoch()), |sum, digest| StableHasher::of(&(sum, digest)))
     }
 }

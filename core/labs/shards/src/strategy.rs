@@ -31,14 +31,14 @@ impl CopyBatch {
     #[must_use]
     pub fn handoff_only(data: &ShardData, cursor: &CopyCursor) -> Self {
         let version = data.version();
-        let upto = CopyCursor {
+        let end = CopyCursor {
             round: cursor.round + 1,
             from_version: version + 1,
-            upto_version: version,
+            to_version: version,
             last_key: None,
             ..*cursor
         };
-        finish_batch(data, Vec::new(), upto, true)
+        finish_batch(data, Vec::new(), end, true)
     }
 }
 
@@ -81,13 +81,13 @@ pub struct CopySource<'d> {
 }
 
 fn lag_within(data: &ShardData, cursor: &CopyCursor, max_bytes: u64) -> bool {
-    data.next_batch(cursor, max_bytes).is_some_and(|(_, upto)| upto.covers(data))
+    data.next_batch(cursor, max_bytes).is_some_and(|(_, end)| end.covers(data))
 }
 
 /// Attaches the handoff state if this is the final batch.
-fn finish_batch(data: &ShardData, items: Vec<Item>, upto: CopyCursor, stopped: bool) -> CopyBatch {
-    let is_final = stopped && upto.covers(data);
-    CopyBatch { items, end: upto, handoff: is_final.then(|| Rc::new(data.handoff())), is_final }
+fn finish_batch(data: &ShardData, items: Vec<Item>, end: CopyCursor, stopped: bool) -> CopyBatch {
+    let is_final = stopped && end.covers(data);
+    CopyBatch { items, end: end, handoff: is_final.then(|| Rc::new(data.handoff())), is_final }
 }
 
 fn scan_batch(
@@ -96,8 +96,8 @@ fn scan_batch(
     stopped: bool,
     max_bytes: u64,
 ) -> Option<CopyBatch> {
-    let (items, upto) = data.next_batch(cursor, max_bytes)?;
-    Some(finish_batch(data, items, upto, stopped))
+    let (items, end) = data.next_batch(cursor, max_bytes)?;
+    Some(finish_batch(data, items, end, stopped))
 }
 
 /// Stop-and-copy: downtime is proportional to shard size.
@@ -162,9 +162,9 @@ impl MigrationProtocol for OnDemand {
         match (stopped, cursor.round) {
             (false, _) => None,
             (true, 0) => {
-                let upto = CopyCursor { round: 1, ..CopyCursor::default() };
+                let end = CopyCursor { round: 1, ..CopyCursor::default() };
                 let handoff = Some(Rc::new(data.handoff()));
-                Some(CopyBatch { items: Vec::new(), end: upto, handoff, is_final: false })
+                Some(CopyBatch { items: Vec::new(), end: end, handoff, is_final: false })
             }
             (true, _) => {
                 Some(CopyBatch { handoff: None, ..scan_batch(data, cursor, stopped, max_bytes)? })
@@ -193,8 +193,8 @@ impl MigrationProtocol for DualWrite {
         });
         if !stopped && cursor.round > 0 && cursor.last_key.is_none() && is_sent {
             // Nothing to send; probe the target's cursor.
-            let (items, upto) = (Vec::new(), cursor.clone());
-            return Some(CopyBatch { items, end: upto, handoff: None, is_final: false });
+            let (items, end) = (Vec::new(), cursor.clone());
+            return Some(CopyBatch { items, end: end, handoff: None, is_final: false });
         }
         scan_batch(source.data, cursor, stopped, max_bytes)
     }
@@ -212,7 +212,7 @@ impl MigrationProtocol for AtomicSlot {
     fn can_cut_over(&self, data: &ShardData, cursor: &CopyCursor, target_ready: bool) -> bool {
         // An empty shard never advances the cursor.
         let is_caught_up =
-            |(items, upto): (Vec<Item>, CopyCursor)| items.is_empty() && upto.covers(data);
+            |(items, end): (Vec<Item>, CopyCursor)| items.is_empty() && end.covers(data);
         target_ready && data.next_batch(cursor, 0).is_some_and(is_caught_up)
     }
 
@@ -225,17 +225,22 @@ impl MigrationProtocol for AtomicSlot {
     ) -> Option<CopyBatch> {
         let streamed = source.stream.and_then(|stream| stream.next_batch(cursor, max_bytes));
         // A new leader has no stream and scans for the delta instead.
-        let Some((items, upto)) = streamed else {
+        let Some((items, end)) = streamed else {
             return scan_batch(source.data, cursor, stopped, max_bytes);
         };
-        Some(finish_batch(source.data, items, upto, stopped))
+        Some(finish_batch(source.data, items, end, stopped))
     }
 
     fn uses_stream(&self) -> bool {
         true
     }
 
-    fn should_pause_writes(&self, data: &ShardData, cursor: &CopyCursor, target_ready: bool) -> bool {
+    fn should_pause_writes(
+        &self,
+        data: &ShardData,
+        cursor: &CopyCursor,
+        target_ready: bool,
+    ) -> bool {
         target_ready
             && cursor.round > 0
             && cursor.last_key.is_none()
@@ -256,7 +261,11 @@ pub enum MigrationStrategy {
 
 /// Each strategy with its scenario keyword and description.
 pub const STRATEGIES: &[(MigrationStrategy, &str, &str)] = &[
-    (MigrationStrategy::StopCopy, "stop-copy", "the source stops serving, then the shard is copied"),
+    (
+        MigrationStrategy::StopCopy,
+        "stop-copy",
+        "the source stops serving, then the shard is copied",
+    ),
     (
         MigrationStrategy::CatchUp,
         "catch-up",

@@ -19,11 +19,11 @@ pub struct WriteStream {
 
 impl WriteStream {
     pub fn push(&mut self, item: &Item) {
-        let follows = self
+        let is_contiguous = self
             .items
             .back()
             .is_none_or(|last| is_next_version(last.version.0 + 1, item.version.0));
-        if !follows || self.bytes + item.bytes() > MAX_STREAM_BYTES {
+        if !is_contiguous || self.bytes + item.bytes() > MAX_STREAM_BYTES {
             *self = Self::default();
         }
         self.bytes += item.bytes();
@@ -41,23 +41,28 @@ impl WriteStream {
     #[must_use]
     pub fn next_batch(&self, cursor: &CopyCursor, bytes: u64) -> Option<(Vec<Item>, CopyCursor)> {
         let first = self.items.partition_point(|item| item.version.0 < cursor.from_version);
-        let follows = is_next_version(cursor.from_version, self.items.get(first)?.version.0);
-        if cursor.round == 0 || cursor.last_key.is_some() || !follows {
+        let is_contiguous = is_next_version(cursor.from_version, self.items.get(first)?.version.0);
+        if cursor.round == 0 || cursor.last_key.is_some() || !is_contiguous {
             return None;
         }
         let mut remaining = bytes;
-        let mut next = Vec::new();
+        let mut batch = Vec::new();
         for item in self.items.iter().skip(first) {
-            if !next.is_empty() && item.bytes() > remaining {
+            if !batch.is_empty() && item.bytes() > remaining {
                 break;
             }
             remaining = remaining.saturating_sub(item.bytes());
-            next.push(item.clone());
+            batch.push(item.clone());
         }
-        let upto = next.last()?.version.0;
+        let last_version = batch.last()?.version.0;
         Some((
-            next,
-            CopyCursor { from_version: upto + 1, upto_version: upto, last_key: None, ..*cursor },
+            batch,
+            CopyCursor {
+                from_version: last_version + 1,
+                to_version: last_version,
+                last_key: None,
+                ..*cursor
+            },
         ))
     }
 }
@@ -80,11 +85,11 @@ mod tests {
         let cursor = |from| CopyCursor {
             round: 1,
             from_version: from,
-            upto_version: from - 1,
+            to_version: from - 1,
             ..CopyCursor::default()
         };
-        let (items, upto) = stream.next_batch(&cursor(6), 1).expect("version 6 should be buffered");
-        assert_eq!((items.len(), upto.from_version), (1, 7));
+        let (items, end) = stream.next_batch(&cursor(6), 1).expect("version 6 should be buffered");
+        assert_eq!((items.len(), end.from_version), (1, 7));
         assert_eq!(stream.next_batch(&cursor(6), 1_000).map(|(items, _)| items.len()), Some(3));
         assert_eq!(stream.next_batch(&cursor(4), 1_000), None);
         assert_eq!(stream.next_batch(&cursor(9), 1_000), None);

@@ -45,12 +45,17 @@ impl FailureDomains {
         count: usize,
         machines: &[NodeId],
         home: Option<NodeId>,
-        replicas: &dyn Fn(NodeId) -> usize,
+        replica_count: &dyn Fn(NodeId) -> usize,
     ) -> Vec<NodeId> {
         let mut chosen: Vec<NodeId> = Vec::new();
         for _ in 0..count {
-            let rank = |it: &NodeId| {
-                (home != Some(*it), self.colocated(*it, chosen.iter().copied()), replicas(*it), *it)
+            let rank = |node: &NodeId| {
+                (
+                    home != Some(*node),
+                    self.colocated(*node, chosen.iter().copied()),
+                    replica_count(*node),
+                    *node,
+                )
             };
             let next = machines.iter().copied().filter(|it| !chosen.contains(it)).min_by_key(rank);
             chosen.extend(next);

@@ -1,8 +1,8 @@
 //! Owned, serializable data for the lab's UI.
 
 use crate::Process;
-use crate::fact::{self, ShardedStoreView};
 use crate::heat::{self, HeatArea, HeatMap};
+use crate::inspect::{self, ShardedStoreView};
 use crate::monitor::GaugeSample;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -35,13 +35,13 @@ pub fn name(session: &Session, cluster: usize) -> Option<String> {
 /// The current groups, machines and configurations of a store.
 #[must_use]
 pub fn store(session: &Session, cluster: usize) -> Option<ShardedStoreView> {
-    fact::store(session.cluster_view::<Process>(cluster)?)
+    inspect::store(session.cluster_view::<Process>(cluster)?)
 }
 
 /// The current state of every store.
 #[must_use]
 pub fn stores(session: &Session) -> Vec<ShardedStoreView> {
-    session.views::<Process>().filter_map(fact::store).collect()
+    session.views::<Process>().filter_map(inspect::store).collect()
 }
 
 /// One gauge reading for each elapsed second.
@@ -69,8 +69,8 @@ pub fn heat_map(
 pub fn operations(session: &Session, cluster: usize, area: &HeatArea, limit: usize) -> Operations {
     let Some(view) = session.cluster_view(cluster) else { return Operations::default() };
     let mut count = 0;
-    let slowest = session.explain(|past| {
-        let (total, steps) = heat::operations(past, view, area, limit);
+    let slowest = session.explain(|history| {
+        let (total, steps) = heat::operations(history, view, area, limit);
         count = total;
         steps
     });

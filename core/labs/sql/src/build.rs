@@ -39,7 +39,9 @@ pub(crate) const INFO: LabInfo = LabInfo {
     max_clusters: 8,
     holds_keys: false,
     has_clients: false,
-    traffic_hint: Some("run YCSB or TPC-C on SQL from the command line: `cargo lab workload ycsb-a`"),
+    traffic_hint: Some(
+        "run YCSB or TPC-C on SQL from the command line: `cargo lab workload ycsb-a`",
+    ),
     supports_join: false,
     named_nodes: &["gateway"],
     ..LabInfo::DEFAULT
@@ -124,7 +126,7 @@ impl Setup for Spec {
         node: NodeId,
     ) -> Option<Request> {
         let is_gateway = matches!(cluster.config(node), Some(Config::Gateway(_)));
-        is_gateway.then(|| Request::Run(command.clone(), handle.clients.send(command)))
+        is_gateway.then(|| Request::Run(command.clone(), handle.clients.record_request(command)))
     }
 
     fn build(&self, builder: &mut Builder<'_, Process>) -> SqlClusterHandle {
@@ -134,7 +136,7 @@ impl Setup for Spec {
         let shards: Vec<NodeId> = (1..=nodes * self.replicas)
             .map(|index| builder.register_node(&format!("n{index}"), Role::Storage))
             .collect();
-        let budget = builder.watch();
+        let budget = builder.budget();
         let gateway_config = GatewayConfig {
             budget,
             nodes: shards.as_slice().into(),
@@ -142,19 +144,19 @@ impl Setup for Spec {
             hedge: self.hedge,
             timeout: timeout.0,
             allow_partial: self.allow_partial,
-            hide_partial: bugs.contains(&Bug::PartialAnswers),
+            hide_partial: bugs.contains(&Bug::HiddenPartialResults),
         };
         builder.install(gateway, Config::Gateway(Rc::new(gateway_config)));
-        let early_ack = bugs.contains(&Bug::EarlyConfirm);
+        let early_ack = bugs.contains(&Bug::EarlyAck);
         let config = Config::Shard { early_ack, cancellable: self.replicas > 1, budget };
         shards.iter().for_each(|shard| builder.install(*shard, config.clone()));
         let world = builder.world();
         for node in core::iter::once(gateway).chain(shards) {
             // A service time set by the scenario takes precedence.
-            if world.load(node).is_none() {
-            // The simulator charges per message entry, which in this lab is a row.
-                let entry = Some(self.time_per_row);
-                world.preset_work(node, NodeCostChange { entry, ..NodeCostChange::default() });
+            if world.cpu_load(node).is_none() {
+                // The simulator charges per message entry, which in this lab is a row.
+                let per_entry = Some(self.time_per_row);
+                world.preset_costs(node, NodeCostChange { per_entry, ..NodeCostChange::default() });
             }
         }
         SqlClusterHandle { gateway, clients: Clients::default() }

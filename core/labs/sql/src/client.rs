@@ -61,7 +61,7 @@ pub(super) struct Clients(BTreeMap<Rc<str>, ClientStatus>);
 
 impl Clients {
     /// Records a request, whether or not it arrives, and returns the client's status before it.
-    pub(super) fn send(&mut self, command: &SqlCommand) -> ClientStatus {
+    pub(super) fn record_request(&mut self, command: &SqlCommand) -> ClientStatus {
         let status = self.0.entry(command.client.clone()).or_default();
         let before = *status;
         for (statement, _) in parse(&command.text, Dialect::Postgres).unwrap_or_default() {

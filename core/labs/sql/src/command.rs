@@ -1,7 +1,7 @@
 //! The `run` command: `ann: run "select count(*) from orders"`. Adjacent string literals are
 //! joined.
 
-use super::fact::TableView;
+use super::inspect::TableView;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -32,7 +32,9 @@ pub fn may_be_schema_dump(text: &str) -> bool {
 /// Returns the number of statements, or an error message with its byte range.
 pub fn validate(text: &str) -> Result<usize, (String, [usize; 2])> {
     match parse(text, Dialect::Postgres) {
-        Ok(statements) if statements.is_empty() => Err((String::from("expected a SQL statement"), [0, 0])),
+        Ok(statements) if statements.is_empty() => {
+            Err((String::from("expected a SQL statement"), [0, 0]))
+        }
         Ok(statements) => Ok(statements.len()),
         Err(error) => {
             let range = error.span.map(|it| [it.start as usize, it.end as usize]);
@@ -43,14 +45,17 @@ pub fn validate(text: &str) -> Result<usize, (String, [usize; 2])> {
 
 /// The partial word before the cursor and its completions: schema names first, then keywords.
 #[must_use]
-pub fn completions<'t>(before: &'t str, tables: &[TableView]) -> (&'t str, Vec<String>) {
-    let rest = before.trim_end_matches(|it: char| it.is_alphanumeric() || it == '_');
-    let (prefix, mut candidates) = (&before[rest.len()..], Vec::new());
+pub fn completions<'t>(
+    text_before_cursor: &'t str,
+    tables: &[TableView],
+) -> (&'t str, Vec<String>) {
+    let rest = text_before_cursor.trim_end_matches(|it: char| it.is_alphanumeric() || it == '_');
+    let (prefix, mut candidates) = (&text_before_cursor[rest.len()..], Vec::new());
     if prefix.is_empty() || rest.matches('\'').count() % 2 == 1 {
         return (prefix, candidates);
     }
     let lowercase = prefix.to_ascii_lowercase();
-    let mut offer = |word: &str| {
+    let mut add_candidate = |word: &str| {
         let word = word.to_ascii_lowercase();
         if word.starts_with(&lowercase)
             && word != lowercase
@@ -60,18 +65,18 @@ pub fn completions<'t>(before: &'t str, tables: &[TableView]) -> (&'t str, Vec<S
             candidates.push(word);
         }
     };
-    let last = rest.split_whitespace().next_back().unwrap_or(";").to_ascii_lowercase();
-    if last.ends_with(';') {
-        STATEMENT_KEYWORDS.into_iter().for_each(offer);
-    } else if ["from", "join", "into", "update", "table"].contains(&&*last) {
+    let previous_word = rest.split_whitespace().next_back().unwrap_or(";").to_ascii_lowercase();
+    if previous_word.ends_with(';') {
+        STATEMENT_KEYWORDS.into_iter().for_each(add_candidate);
+    } else if ["from", "join", "into", "update", "table"].contains(&&*previous_word) {
         tables
             .iter()
             .filter(|it| !it.shard_key_candidates.is_empty())
-            .for_each(|it| offer(&it.name));
-        offer("generate_series");
+            .for_each(|it| add_candidate(&it.name));
+        add_candidate("generate_series");
     } else {
-        tables.iter().flat_map(|it| &it.shard_key_candidates).for_each(|it| offer(it));
-        RESERVED_KEYWORDS.into_iter().chain(Function::names()).for_each(offer);
+        tables.iter().flat_map(|it| &it.shard_key_candidates).for_each(|it| add_candidate(it));
+        RESERVED_KEYWORDS.into_iter().chain(Function::names()).for_each(add_candidate);
     }
     (prefix, candidates)
 }
@@ -79,10 +84,14 @@ pub fn completions<'t>(before: &'t str, tables: &[TableView]) -> (&'t str, Vec<S
 /// The statement that reshards a table by `column`, or makes it a reference table if there is none.
 /// Reuses the vendor hash function of other tables to stay colocated with them.
 #[must_use]
-pub fn reshard_statement(all: &[TableView], table: &TableView, column: Option<&String>) -> String {
-    let product = table.product.or_else(|| all.iter().find_map(|it| it.product));
-    let (table, using) = (&table.name, product.map_or("", |_| " using "));
-    let hash = |it| format!("hash (\"{it}\"){using}{}", product.unwrap_or_default());
+pub fn reshard_statement(
+    tables: &[TableView],
+    table: &TableView,
+    column: Option<&String>,
+) -> String {
+    let vendor = table.vendor.or_else(|| tables.iter().find_map(|it| it.vendor));
+    let (table, using) = (&table.name, vendor.map_or("", |_| " using "));
+    let hash = |column| format!("hash (\"{column}\"){using}{}", vendor.unwrap_or_default());
     let rule = column.map_or_else(|| String::from("reference"), hash);
     format!("alter table \"{table}\" shard by {rule}")
 }
@@ -102,7 +111,7 @@ pub fn parse_command(reader: &mut Reader<'_, '_>) -> ParseResult<SqlCommand> {
     let mut text = String::new();
     // Start offset of each literal in the SQL and in the scenario.
     let mut literals: Vec<(usize, u32)> = Vec::new();
-    while let Some(token) = reader.peek().filter(|token| token.kind == TokenKind::Text) {
+    while let Some(token) = reader.peek().filter(|token| token.kind == TokenKind::Quoted) {
         reader.next_token();
         if !text.is_empty() {
             text.push('\n');
@@ -121,9 +130,10 @@ pub fn parse_command(reader: &mut Reader<'_, '_>) -> ParseResult<SqlCommand> {
         Err(error) => error,
     };
     let scenario_offset = |offset: u32| {
-        let begins = |literal: &&(usize, u32)| literal.0 <= offset as usize;
-        let (from, start) = literals.iter().rev().find(begins).copied().unwrap_or_default();
-        start + (offset - from as u32)
+        let starts_before = |literal: &&(usize, u32)| literal.0 <= offset as usize;
+        let (sql_start, start) =
+            literals.iter().rev().find(starts_before).copied().unwrap_or_default();
+        start + (offset - sql_start as u32)
     };
     let span = match error.span {
         Some(span) if span.end > span.start => {
@@ -131,9 +141,9 @@ pub fn parse_command(reader: &mut Reader<'_, '_>) -> ParseResult<SqlCommand> {
         }
         // Unexpected end of input: mark the last character.
         _ => {
-            let last = text.chars().next_back().map_or(0, char::len_utf8);
+            let last_char_len = text.chars().next_back().map_or(0, char::len_utf8);
             let end = scenario_offset(text.len() as u32);
-            (end - last as u32, end)
+            (end - last_char_len as u32, end)
         }
     };
     let hint = error.hint.as_ref().map(|hint| format!("; {hint}")).unwrap_or_default();

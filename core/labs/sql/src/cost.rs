@@ -52,19 +52,19 @@ fn entry_mut(entries: &mut Vec<CostEntry>, index: u32) -> &mut CostEntry {
 
 impl StatementCost {
     /// Unanswered requests are charged a latency of `round_duration`.
-    pub(super) fn add_round(&mut self, slots: &[RequestSlot], waited: Duration) {
+    pub(super) fn add_round(&mut self, slots: &[RequestSlot], round_duration: Duration) {
         self.rounds += 1;
         for slot in slots {
             let Some(stage) = slot.stage.map(|it| it as usize) else { continue };
             while self.stage_shards.len() <= stage {
                 self.stage_shards.push(Vec::new());
             }
-            let RequestCost { bytes, rows_scanned, latency, .. } = slot.cost(waited);
-            let part = entry_mut(&mut self.stage_shards[stage], slot.shard);
-            part.rows += slot.rows_returned();
-            part.bytes += bytes;
-            part.rows_scanned += rows_scanned;
-            part.latency = part.latency + latency;
+            let RequestCost { bytes, rows_scanned, latency, .. } = slot.cost(round_duration);
+            let shard_entry = entry_mut(&mut self.stage_shards[stage], slot.shard);
+            shard_entry.rows += slot.rows_returned();
+            shard_entry.bytes += bytes;
+            shard_entry.rows_scanned += rows_scanned;
+            shard_entry.latency = shard_entry.latency + latency;
         }
         for by_stage in [false, true] {
             // A shard serves a round's requests sequentially, so its last response determines the
@@ -76,7 +76,7 @@ impl StatementCost {
                     (true, Some(stage)) => stage,
                     (false, _) => slot.shard,
                 };
-                let RequestCost { rows, bytes, rows_scanned, latency } = slot.cost(waited);
+                let RequestCost { rows, bytes, rows_scanned, latency } = slot.cost(round_duration);
                 let round_entry = entry_mut(&mut round_entries, index);
                 round_entry.messages += 1 + u32::from(slot.is_answered());
                 round_entry.rows += rows;

@@ -20,8 +20,13 @@ pub fn abbreviate(text: &str) -> String {
     let normalized = normalized.join(" ");
     match normalized.char_indices().nth(MAX_SQL_CHARS) {
         Some((index, _)) => {
-            let gap = normalized.as_bytes()[..=index].iter().rposition(|it| *it == b' ');
-            format!("{}…", &normalized[..gap.filter(|gap| gap * 3 >= index * 2).unwrap_or(index)])
+            let last_space = normalized.as_bytes()[..=index].iter().rposition(|it| *it == b' ');
+            format!(
+                "{}…",
+                &normalized[..last_space
+                    .filter(|last_space| last_space * 3 >= index * 2)
+                    .unwrap_or(index)]
+            )
         }
         None => normalized,
     }
@@ -31,28 +36,31 @@ fn shard_request(shard_request: &ShardRequest) -> String {
     match shard_request {
         ShardRequest::DefineTable(table) => format!("define table {}", table.name),
         ShardRequest::DropTable(table) => format!("drop table {table}"),
-        ShardRequest::Run(..) if shard_request.rows() == 0 => {
+        ShardRequest::Run { .. } if shard_request.rows() == 0 => {
             String::from("execute plan fragment")
         }
-        ShardRequest::Run(..) => {
-            format!("execute plan fragment with {} of input", pluralize(shard_request.rows(), "row"))
+        ShardRequest::Run { .. } => {
+            format!(
+                "execute plan fragment with {} of input",
+                pluralize(shard_request.rows(), "row")
+            )
         }
-        ShardRequest::Probe(table, _, keys) => {
+        ShardRequest::Probe { table, keys, .. } => {
             format!("probe {table} for {}", pluralize(keys.len(), "key"))
         }
-        ShardRequest::Write(table, deleted, inserted) => {
+        ShardRequest::Write { table, deleted, inserted } => {
             let (deleted, inserted) =
                 (pluralize(deleted.len(), "row"), pluralize(inserted.len(), "row"));
             format!("{table}: delete {deleted}, insert {inserted}")
         }
         ShardRequest::InTransaction(txn, request) => {
-            format!("transaction {}: {}", txn.transaction, self::shard_request(request))
+            format!("transaction {}: {}", txn.txn_id, self::shard_request(request))
         }
-        ShardRequest::Prepare(txn_id, changes) if changes.is_empty() => {
+        ShardRequest::Prepare { txn_id, write_ids } if write_ids.is_empty() => {
             format!("transaction {txn_id}: roll back")
         }
-        ShardRequest::Prepare(txn_id, _) => format!("transaction {txn_id}: prepare"),
-        ShardRequest::Commit(txn_id, ..) => format!("transaction {txn_id}: commit"),
+        ShardRequest::Prepare { txn_id, .. } => format!("transaction {txn_id}: prepare"),
+        ShardRequest::Commit { txn_id, .. } => format!("transaction {txn_id}: commit"),
     }
 }
 
@@ -60,15 +68,15 @@ fn shard_request(shard_request: &ShardRequest) -> String {
 pub fn message(message: &Message, _: &NodeTable) -> String {
     match message {
         Message::Request(request) => shard_request(&request.payload),
-        Message::Response(response) => match &*response.answer {
+        Message::Response(response) => match &*response.payload {
             ShardResponse::Done => String::from("done"),
             ShardResponse::Rows(_) | ShardResponse::Groups(_) => {
-                let read = pluralize(response.rows_scanned, "row");
-                format!("{} returned, {read} scanned", pluralize(response.answer.rows(), "row"))
+                let scanned = pluralize(response.rows_scanned, "row");
+                format!("{} returned, {scanned} scanned", pluralize(response.payload.rows(), "row"))
             }
             ShardResponse::Failed(error) => error.to_string(),
         },
-        Message::Scan(work) => format!("scan {}", pluralize(work.rows, "row")),
+        Message::Scan(batch) => format!("scan {}", pluralize(batch.rows, "row")),
         Message::Cancel(_) => String::from("cancel hedged read"),
     }
 }
@@ -115,7 +123,7 @@ pub fn describe_outcome(outcome: &StatementOutcome) -> String {
                 count => format!("{rows} from {count} of {}", pluralize(cost.shard_count, "shard")),
             }
         }
-        StatementResult::Partial(reply, unresponsive) => {
+        StatementResult::Partial { reply, unresponsive } => {
             let rows = pluralize(reply.rows.len(), "row");
             format!(
                 "partial result of {rows}: {} {} unresponsive",
@@ -124,10 +132,10 @@ pub fn describe_outcome(outcome: &StatementOutcome) -> String {
             )
         }
         StatementResult::Error(error) => error.to_string(),
-        StatementResult::Silent(shards) if shards.is_empty() => {
+        StatementResult::TimedOut(shards) if shards.is_empty() => {
             String::from("timed out in the queue")
         }
-        StatementResult::Silent(shards) => {
+        StatementResult::TimedOut(shards) => {
             format!("timed out: {} {} unresponsive", node_names(shards), is_or_are(shards))
         }
         StatementResult::Pending(shards) => {
@@ -147,7 +155,7 @@ fn join_names(clients: &[Rc<str>]) -> String {
 #[must_use]
 pub fn event(event: &SqlEvent, _: &NodeTable) -> EventDescription {
     match event {
-        SqlEvent::Started(client, text) | SqlEvent::StartedInTxn(client, text, ..) => {
+        SqlEvent::Started { client, text } | SqlEvent::StartedInTxn { client, text, .. } => {
             EventDescription::new(
                 TimelineLane::Network,
                 "statement-started",
@@ -156,9 +164,9 @@ pub fn event(event: &SqlEvent, _: &NodeTable) -> EventDescription {
         }
         SqlEvent::Completed(outcome) => {
             let kind = match outcome.result {
-                StatementResult::Done(_) | StatementResult::Partial(..) => "statement-completed",
+                StatementResult::Done(_) | StatementResult::Partial { .. } => "statement-completed",
                 StatementResult::Error(_) => "statement-failed",
-                StatementResult::Silent(_) | StatementResult::Pending(_) => "statement-timed-out",
+                StatementResult::TimedOut(_) | StatementResult::Pending(_) => "statement-timed-out",
             };
             let StatementOutcome { client, text, latency, .. } = &**outcome;
             let text = format!(
@@ -168,11 +176,11 @@ pub fn event(event: &SqlEvent, _: &NodeTable) -> EventDescription {
             );
             EventDescription::new(TimelineLane::Operation, kind, text)
         }
-        SqlEvent::Blocked(client, text, blockers) if blockers.is_empty() => {
+        SqlEvent::Blocked { client, text, blockers } if blockers.is_empty() => {
             let text = format!("{client} waits for another transaction: {}", abbreviate(text));
             EventDescription::new(TimelineLane::Operation, "blocked", text)
         }
-        SqlEvent::Blocked(client, text, blockers) => {
+        SqlEvent::Blocked { client, text, blockers } => {
             let blockers = join_names(blockers);
             let text =
                 format!("{client} waits for the transaction of {blockers}: {}", abbreviate(text));
@@ -189,8 +197,10 @@ pub fn event(event: &SqlEvent, _: &NodeTable) -> EventDescription {
             String::from("restart aborted all open transactions"),
         ),
         SqlEvent::Recovered(clients) => {
-            let text =
-                format!("restart aborted open transactions, except the decided commits of {}", join_names(clients));
+            let text = format!(
+                "restart aborted open transactions, except the decided commits of {}",
+                join_names(clients)
+            );
             EventDescription::new(TimelineLane::Operation, "aborted", text)
         }
     }
@@ -200,32 +210,36 @@ pub fn event(event: &SqlEvent, _: &NodeTable) -> EventDescription {
 #[must_use]
 pub fn trigger(event: &SqlEvent, node: NodeId) -> Option<(&'static str, NodeId)> {
     match event {
-        SqlEvent::Started(..)
-        | SqlEvent::StartedInTxn(..)
-        | SqlEvent::Blocked(..)
+        SqlEvent::Started { .. }
+        | SqlEvent::StartedInTxn { .. }
+        | SqlEvent::Blocked { .. }
         | SqlEvent::Recovered(_)
         | SqlEvent::Aborted { .. } => None,
         SqlEvent::Completed(outcome) => match outcome.result {
-            StatementResult::Done(_) | StatementResult::Partial(..) => Some(("statement-completed", node)),
+            StatementResult::Done(_) | StatementResult::Partial { .. } => {
+                Some(("statement-completed", node))
+            }
             StatementResult::Error(_) => None,
-            StatementResult::Silent(_) | StatementResult::Pending(_) => Some(("statement-timed-out", node)),
+            StatementResult::TimedOut(_) | StatementResult::Pending(_) => {
+                Some(("statement-timed-out", node))
+            }
         },
     }
 }
 
 /// Whether an event is marked on the timeline.
 #[must_use]
-pub fn mark(event: &SqlEvent) -> TimelineMarker {
+pub fn timeline_marker(event: &SqlEvent) -> TimelineMarker {
     match event {
         SqlEvent::Completed(outcome) => match outcome.result {
             StatementResult::Done(_) => TimelineMarker::Hidden,
             StatementResult::Error(_)
-            | StatementResult::Silent(_)
+            | StatementResult::TimedOut(_)
             | StatementResult::Pending(_)
-            | StatementResult::Partial(..) => TimelineMarker::WithNode,
+            | StatementResult::Partial { .. } => TimelineMarker::WithNode,
         },
-        SqlEvent::Started(..) | SqlEvent::StartedInTxn(..) => TimelineMarker::Hidden,
-        SqlEvent::Blocked(..) | SqlEvent::Recovered(_) | SqlEvent::Aborted { .. } => {
+        SqlEvent::Started { .. } | SqlEvent::StartedInTxn { .. } => TimelineMarker::Hidden,
+        SqlEvent::Blocked { .. } | SqlEvent::Recovered(_) | SqlEvent::Aborted { .. } => {
             TimelineMarker::WithNode
         }
     }

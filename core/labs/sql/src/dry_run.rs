@@ -3,7 +3,7 @@
 //! A simulation event cannot be interrupted. The copy has no network or clock, reports progress and
 //! can be cancelled, so the UI can learn what a statement costs before adding it to the scenario.
 
-use super::fact::shard_store;
+use super::inspect::shard_store;
 use super::{Process, display};
 use alloc::format;
 use alloc::string::String;
@@ -24,8 +24,8 @@ pub fn run_on_copy(
 ) -> Option<SqlResult<Reply>> {
     let (mut gateway, mut shards) = (None, Vec::new());
     for node in view.cluster.nodes() {
-        if let Some(Process::Gateway(it)) = view.cluster.machine(node) {
-            gateway = Some(it);
+        if let Some(Process::Gateway(process)) = view.cluster.machine(node) {
+            gateway = Some(process);
         } else if view.cluster.node_table().get(node)?.role == Role::Storage {
             shards.push(shard_store(view, node).cloned().unwrap_or_default());
         }
@@ -33,15 +33,15 @@ pub fn run_on_copy(
     let (engine, session) = (gateway?.engine().clone(), gateway?.idle_session_id(client));
     // Keep only the first replica of each shard.
     shards.truncate(engine.settings.shards);
-    let (mut copy, mut last) = (Cluster::from_parts(engine, shards), None);
-    copy.watch(Some(budget));
+    let (mut copy, mut last_result) = (Cluster::from_parts(engine, shards), None);
+    copy.set_budget(Some(budget));
     for (statement, _) in parse(text, Dialect::Postgres).ok()? {
         let Progress::Done(result) = copy.start(session, &statement) else { return None };
-        if last.insert(result).is_err() {
+        if last_result.insert(result).is_err() {
             break;
         }
     }
-    last
+    last_result
 }
 
 #[must_use]

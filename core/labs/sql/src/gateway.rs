@@ -50,7 +50,9 @@ impl GatewaySnapshot {
     pub fn bytes(&self) -> u64 {
         let slots = self.in_flight.iter().flat_map(|running| &running.slots);
         let tables = self.engine.catalog().relation_names().count() as u64;
-        SNAPSHOT_HEADER_BYTES + CATALOG_ENTRY_BYTES * tables + slots.map(|slot| slot.payload.bytes()).sum::<u64>()
+        SNAPSHOT_HEADER_BYTES
+            + CATALOG_ENTRY_BYTES * tables
+            + slots.map(|slot| slot.payload.bytes()).sum::<u64>()
     }
 }
 
@@ -110,7 +112,10 @@ impl Gateway {
         let in_flight = snapshot.map_or(&[][..], |snapshot| &snapshot.in_flight);
         // Shards may hold writes under transaction IDs that never reached this disk. Reusing one
         // would commit those writes.
-        gateway.engine.transactions.crash(TxnId(ctx.now.0 * TRANSACTION_IDS_PER_MICROSECOND));
+        gateway
+            .engine
+            .transactions
+            .recover_from_crash(TxnId(ctx.now.0 * TRANSACTION_IDS_PER_MICROSECOND));
         if gateway.has_seen_transaction {
             let committed =
                 in_flight.iter().filter(|running| running.queued.implicit_txn.is_some());
@@ -139,7 +144,7 @@ impl Gateway {
     }
 
     fn session_id(&mut self, client: &Rc<str>) -> u32 {
-        let index = self.clients.iter().position(|known| known == client).unwrap_or_else(|| {
+        let index = self.clients.iter().position(|name| name == client).unwrap_or_else(|| {
             self.clients.push(client.clone());
             self.clients.len() - 1
         });
@@ -151,7 +156,7 @@ impl Gateway {
         let statements =
             || self.queue.iter().chain(self.in_flight.iter().map(|running| &running.queued));
         let session =
-            self.clients.iter().position(|known| **known == *client).map(|index| index as u32);
+            self.clients.iter().position(|name| **name == *client).map(|index| index as u32);
         session
             .filter(|session| statements().all(|it| it.session != *session))
             .unwrap_or(self.clients.len() as u32)
@@ -160,20 +165,20 @@ impl Gateway {
     /// Clients that are in a transaction or waiting for one, each with its blockers.
     #[must_use]
     pub fn sessions(&self) -> Vec<(Rc<str>, Vec<Rc<str>>)> {
-        let mut all = Vec::new();
+        let mut sessions = Vec::new();
         for (session, client) in (0..).zip(&self.clients) {
             let waiting = self
                 .in_flight
                 .iter()
                 .find(|running| running.is_blocked && running.queued.session == session);
             if waiting.is_some() || self.engine.transactions.is_open(session) {
-                all.push((
+                sessions.push((
                     client.clone(),
                     waiting.map_or_else(Vec::new, |running| self.blockers(running)),
                 ));
             }
         }
-        all
+        sessions
     }
 
     fn blockers(&self, running: &RunningStatement) -> Vec<Rc<str>> {
@@ -238,17 +243,18 @@ impl Gateway {
     /// is in flight, so rows are locked in statement start order.
     fn admission(&self, queued: &QueuedStatement) -> Admission {
         let transactions = &self.engine.transactions;
-        let admit_if =
-            |can_run: bool, other: Admission| if can_run { Admission::Admit } else { other };
+        let admit_if = |can_run: bool, otherwise: Admission| {
+            if can_run { Admission::Admit } else { otherwise }
+        };
         if queued.is_cancelled {
             return admit_if(
                 self.in_flight.iter().all(|running| running.queued.session != queued.session),
                 Admission::BlockSession,
             );
         }
-        let is_plain =
-            !queued.is_control() && !self.engine.involves_foreign_keys(&queued.statement);
-        if transactions.is_idle() && is_plain {
+        let needs_no_txn =
+            !queued.is_txn_control() && !self.engine.involves_foreign_keys(&queued.statement);
+        if transactions.is_idle() && needs_no_txn {
             if queued.is_write() {
                 return admit_if(self.in_flight.is_empty(), Admission::BlockQueue);
             }
@@ -259,10 +265,11 @@ impl Gateway {
                 && !self.in_flight.iter().any(|it| is_exclusive(it) || same_batch(it));
             return admit_if(can_run, Admission::BlockQueue);
         }
-        let plain = |running: &RunningStatement| running.queued.implicit_txn.is_none();
+        let is_non_transactional =
+            |running: &RunningStatement| running.queued.implicit_txn.is_none();
         // Lock waiters take no slot, or they could keep the lock holder from ever finishing.
         let active = self.in_flight.iter().filter(|running| !running.is_blocked).count();
-        if active >= MAX_CONCURRENT_STATEMENTS || self.in_flight.iter().any(plain) {
+        if active >= MAX_CONCURRENT_STATEMENTS || self.in_flight.iter().any(is_non_transactional) {
             return Admission::BlockQueue;
         }
         // Lock ownership is in flux during a commit. That affects NOWAIT and SKIP LOCKED, and any
@@ -275,14 +282,15 @@ impl Gateway {
         let is_compatible = |running: &RunningStatement| {
             running.queued.session != queued.session
                 && !(queued.takes_locks() && running.queued.takes_locks() && !running.is_blocked)
-                && !(needs_stable_locks(queued) && running.queued.is_control())
-                && !(queued.is_control()
+                && !(needs_stable_locks(queued) && running.queued.is_txn_control())
+                && !(queued.is_txn_control()
                     && needs_stable_locks(&running.queued)
                     && !running.is_blocked)
                 && !self.races_serializable_commit(queued, running)
         };
-        let is_set = matches!(*queued.statement, Statement::Set(..));
-        let is_ddl = queued.is_write() && !is_set && !queued.takes_locks() && !queued.is_control();
+        let is_set = matches!(*queued.statement, Statement::Set { .. });
+        let is_ddl =
+            queued.is_write() && !is_set && !queued.takes_locks() && !queued.is_txn_control();
         let can_run = !is_ddl || transactions.is_open(queued.session);
         admit_if(can_run && self.in_flight.iter().all(is_compatible), Admission::BlockSession)
     }
@@ -297,7 +305,7 @@ impl Gateway {
         let is_serializable = |queued: &QueuedStatement| {
             queued.is_two_phase() || self.engine.transactions.is_serializable(queued.session)
         };
-        (queued.is_control() || running.queued.is_control())
+        (queued.is_txn_control() || running.queued.is_txn_control())
             && queued.id != running.queued.id
             && !running.is_blocked
             && is_serializable(queued)
@@ -369,9 +377,9 @@ impl Gateway {
     fn start(&mut self, mut queued: QueuedStatement, ctx: Ctx<'_, '_>) {
         let transactions = &self.engine.transactions;
         let has_foreign_keys = self.engine.involves_foreign_keys(&queued.statement);
-        if !transactions.is_idle() || queued.is_control() || has_foreign_keys {
+        if !transactions.is_idle() || queued.is_txn_control() || has_foreign_keys {
             queued.implicit_txn =
-                Some(!transactions.is_open(queued.session) && !queued.is_control());
+                Some(!transactions.is_open(queued.session) && !queued.is_txn_control());
             if !self.has_seen_transaction {
                 // Recovery must know that transactions may have been open.
                 self.has_seen_transaction = true;
@@ -382,9 +390,9 @@ impl Gateway {
         ctx.trace(match queued.implicit_txn {
             Some(is_implicit) => {
                 self.event_seq += 1;
-                SqlEvent::StartedInTxn(client, text, is_implicit, self.event_seq)
+                SqlEvent::StartedInTxn { client, text, is_implicit, seq: self.event_seq }
             }
-            None => SqlEvent::Started(client, text),
+            None => SqlEvent::Started { client, text },
         });
         let needs_backup = queued.is_write() && queued.implicit_txn.is_none();
         let engine_backup = needs_backup.then(|| Box::new(self.engine.clone()));
@@ -403,8 +411,9 @@ impl Gateway {
     fn wake_waiter(&mut self, ctx: Ctx<'_, '_>) -> bool {
         // A finishing transaction releases its locks before it is reported. Wait for the report,
         // unless it has timed out.
-        let is_finishing =
-            |running: &RunningStatement| running.queued.is_control() && !running.reported_pending;
+        let is_finishing = |running: &RunningStatement| {
+            running.queued.is_txn_control() && !running.reported_pending
+        };
         if self.in_flight.iter().any(|running| {
             (running.queued.takes_locks() || is_finishing(running)) && !running.is_blocked
         }) {
@@ -412,7 +421,7 @@ impl Gateway {
         }
         loop {
             // Locks can only have been released if `event_seq` advanced since the last attempt.
-            let is_next = |running: &RunningStatement| {
+            let is_retryable = |running: &RunningStatement| {
                 let can_retry = running.is_blocked && running.last_attempt_seq != self.event_seq;
                 can_retry
                     && !self
@@ -420,7 +429,8 @@ impl Gateway {
                         .iter()
                         .any(|it| self.races_serializable_commit(&running.queued, it))
             };
-            let next = self.in_flight.iter().enumerate().filter(|(_, running)| is_next(running));
+            let next =
+                self.in_flight.iter().enumerate().filter(|(_, running)| is_retryable(running));
             let Some((index, _)) = next.min_by_key(|(_, running)| running.start_seq) else {
                 return false;
             };
@@ -482,7 +492,11 @@ impl Gateway {
                         ctx.cancel_timer(Timer::Retransmit(running.queued.id));
                         let (client, text) =
                             (running.queued.client.clone(), running.queued.text.clone());
-                        ctx.trace(SqlEvent::Blocked(client, text, self.blockers(&running).into()));
+                        ctx.trace(SqlEvent::Blocked {
+                            client,
+                            text,
+                            blockers: self.blockers(&running).into(),
+                        });
                     }
                     return self.in_flight.push(running);
                 }
@@ -490,7 +504,10 @@ impl Gateway {
                     break StatementResult::Done(reply);
                 }
                 Ok(JobStep::Done(reply)) => {
-                    break StatementResult::Partial(reply, running.skipped_nodes.clone());
+                    break StatementResult::Partial {
+                        reply,
+                        unresponsive: running.skipped_nodes.clone(),
+                    };
                 }
                 Err(error) => break StatementResult::Error(error),
             }
@@ -501,12 +518,12 @@ impl Gateway {
     fn save_snapshot(&self, running: Option<&RunningStatement>, ctx: Ctx<'_, '_>) {
         let irrevocable =
             self.in_flight.iter().chain(running).filter(|running| running.is_irrevocable);
-        let is_used = self.has_seen_transaction || !self.engine.transactions.is_idle();
+        let uses_transactions = self.has_seen_transaction || !self.engine.transactions.is_idle();
         let snapshot = GatewaySnapshot {
             engine: self.engine.clone(),
             last_write_seq: self.last_write_seq,
             in_flight: irrevocable.cloned().collect(),
-            clients: if is_used { self.clients.clone() } else { Vec::new() },
+            clients: if uses_transactions { self.clients.clone() } else { Vec::new() },
         };
         ctx.persist(SqlWalRecord::Snapshot(Box::new(snapshot)));
     }
@@ -514,7 +531,7 @@ impl Gateway {
     /// Delay before a read is also sent to another replica.
     fn hedge_delay(&self) -> Option<Duration> {
         match self.config.hedge? {
-            HedgePolicy::After(span) => Some(span),
+            HedgePolicy::After(delay) => Some(delay),
             HedgePolicy::Quantile(permille) => (self.read_latencies.total() >= MIN_LATENCY_SAMPLES)
                 .then(|| self.read_latencies.quantile(permille.into())),
         }
@@ -527,7 +544,10 @@ impl Gateway {
                 ctx.send(*node, Message::Request(Rc::new(request)));
             }
         }
-        ctx.set_timer(Timer::Retransmit(running.queued.id), Duration(self.config.timeout.0 / RETRANSMITS_PER_TIMEOUT));
+        ctx.set_timer(
+            Timer::Retransmit(running.queued.id),
+            Duration(self.config.timeout.0 / RETRANSMITS_PER_TIMEOUT),
+        );
     }
 
     fn finish(
@@ -550,7 +570,7 @@ impl Gateway {
         }
         let next = self.queue.iter_mut().find(|other| other.batch == queued.batch);
         match (&result, next) {
-            (StatementResult::Done(_) | StatementResult::Partial(..), Some(next)) => {
+            (StatementResult::Done(_) | StatementResult::Partial { .. }, Some(next)) => {
                 next.started_at = ctx.now;
                 ctx.set_timer(Timer::Timeout(next.id), self.config.timeout);
             }
@@ -578,7 +598,7 @@ impl Gateway {
             seq: self.event_seq,
             was_pending: running.is_some_and(|running| running.reported_pending),
             cost: running.map(|running| running.cost.clone()).unwrap_or_default(),
-            hedged: running.map(|running| running.hedged.clone()).unwrap_or_default(),
+            hedge_stats: running.map(|running| running.hedge_stats.clone()).unwrap_or_default(),
             plan: running.and_then(|running| running.plan.clone()),
         };
         ctx.trace(SqlEvent::Completed(Rc::new(outcome)));
@@ -591,7 +611,7 @@ impl Gateway {
         ctx: Ctx<'_, '_>,
     ) {
         let is_target =
-            |running: &RunningStatement| running.queued.id == response.request_id.statement;
+            |running: &RunningStatement| running.queued.id == response.request_id.statement_id;
         let Some(index) = self.in_flight.iter().position(is_target) else { return };
         let Some(from) = self.config.nodes.iter().position(|node| *node == from) else { return };
         let progress = self.in_flight[index].record_response(from as u32, response, ctx.now);
@@ -641,7 +661,7 @@ impl Gateway {
             if let Some(queued) = self.queue.remove(index) {
                 self.queue.retain(|other| other.batch != queued.batch);
                 self.event_seq += 1;
-                self.report(&queued, StatementResult::Silent(unresponsive), None, ctx);
+                self.report(&queued, StatementResult::TimedOut(unresponsive), None, ctx);
                 if queued.in_block {
                     self.queue.insert(index, QueuedStatement { is_cancelled: true, ..queued });
                 }
@@ -685,7 +705,7 @@ impl Gateway {
         ctx.cancel_timer(Timer::Retransmit(id));
         self.queue.retain(|other| other.batch != queued.batch);
         self.event_seq += 1;
-        self.report(&queued, StatementResult::Silent(unresponsive), Some(&running), ctx);
+        self.report(&queued, StatementResult::TimedOut(unresponsive), Some(&running), ctx);
         self.schedule(ctx);
     }
 }

@@ -73,8 +73,10 @@ impl Default for ResultChecker {
 fn values_match(left: &Value, right: &Value) -> bool {
     match (left, right) {
         (Value::Real(left), Value::Real(right)) => {
-            let size = left.abs().max(right.abs());
-            left == right || (left - right).abs() <= size * 1e-9 || left.is_nan() && right.is_nan()
+            let magnitude = left.abs().max(right.abs());
+            left == right
+                || (left - right).abs() <= magnitude * 1e-9
+                || left.is_nan() && right.is_nan()
         }
         _ => left == right,
     }
@@ -87,10 +89,10 @@ fn rows_match(left: &Reply, right: &Reply) -> bool {
         rows
     };
     let (left, right) = (sorted_rows(left), sorted_rows(right));
-    let same = |(left, right): (&Row, &Row)| {
+    let row_matches = |(left, right): (&Row, &Row)| {
         left.iter().zip(&**right).all(|(left, right)| values_match(left, right))
     };
-    left.len() == right.len() && left.iter().zip(&right).all(same)
+    left.len() == right.len() && left.iter().zip(&right).all(row_matches)
 }
 
 /// Whether the result may depend on how ties are ordered.
@@ -98,10 +100,10 @@ fn is_nondeterministic(text: &str) -> bool {
     let words = text.split(|letter: char| !letter.is_alphanumeric() && letter != '_');
     let mut words = words.filter(|word| !word.is_empty()).peekable();
     while let Some(word) = words.next() {
-        let is = |other: &&str| word.eq_ignore_ascii_case(other);
-        let on = |next: &&str| next.eq_ignore_ascii_case("on");
-        let loose = ["limit", "fetch", "offset", "over"].iter().any(is);
-        if loose || is(&"distinct") && words.peek().is_some_and(on) {
+        let is_keyword = |other: &&str| word.eq_ignore_ascii_case(other);
+        let is_on = |next: &&str| next.eq_ignore_ascii_case("on");
+        let is_order_sensitive = ["limit", "fetch", "offset", "over"].iter().any(is_keyword);
+        if is_order_sensitive || is_keyword(&"distinct") && words.peek().is_some_and(is_on) {
             return true;
         }
     }
@@ -117,16 +119,20 @@ impl ResultChecker {
     fn check_outcome(&mut self, outcome: &StatementOutcome) -> Option<String> {
         let StatementOutcome { text, result, .. } = outcome;
         let expected = match result {
-            StatementResult::Silent(_) | StatementResult::Pending(_) => return None,
+            StatementResult::TimedOut(_) | StatementResult::Pending(_) => return None,
             // The statement never ran, because its transaction was lost.
-            StatementResult::Error(error) if error.state == SqlState::ConnectionFailure => return None,
+            StatementResult::Error(error) if error.state == SqlState::ConnectionFailure => {
+                return None;
+            }
             // Rejected by `SET scatter = off`, which never applies to a single node.
-            StatementResult::Error(error) if error.state == SqlState::ProhibitedSqlStatementAttempted => {
+            StatementResult::Error(error)
+                if error.state == SqlState::ProhibitedSqlStatementAttempted =>
+            {
                 return None;
             }
             // Resource limits apply per node, so the reference hits them at different points.
             StatementResult::Error(error) if error.is_interrupted() => return None,
-            StatementResult::Partial(..) => {
+            StatementResult::Partial { .. } => {
                 self.partial += 1;
                 return None;
             }
@@ -159,20 +165,25 @@ impl ResultChecker {
         self.checked += 1;
         match (result, expected) {
             (StatementResult::Done(reply), Ok(expected)) => {
-                let (result, expected_value) = (reply.rows.len(), expected.rows.len());
-                if result != expected_value {
+                let (actual_count, expected_count) = (reply.rows.len(), expected.rows.len());
+                if actual_count != expected_count {
                     return Some(format!(
-                        "{} instead of {expected_value}",
-                        pluralize(result, "row")
+                        "{} instead of {expected_count}",
+                        pluralize(actual_count, "row")
                     ));
                 }
-                let is_right = rows_match(reply, &expected) || is_nondeterministic(text);
-                (!is_right).then(|| match (reply.rows.first(), expected.rows.first()) {
-                    (Some(result), Some(expected_value))
-                        if result.len() == 1 && reply.rows.len() == 1 =>
+                let is_correct = rows_match(reply, &expected) || is_nondeterministic(text);
+                (!is_correct).then(|| match (reply.rows.first(), expected.rows.first()) {
+                    (Some(actual_row), Some(expected_row))
+                        if actual_row.len() == 1 && reply.rows.len() == 1 =>
                     {
-                        let shown = |row: &Row| row[0].to_text(shardlab_sql::Dialect::Postgres);
-                        format!("{} instead of {}", shown(result), shown(expected_value))
+                        let format_value =
+                            |row: &Row| row[0].to_text(shardlab_sql::Dialect::Postgres);
+                        format!(
+                            "{} instead of {}",
+                            format_value(actual_row),
+                            format_value(expected_row)
+                        )
                     }
                     _ => String::from("rows differ from the reference"),
                 })
@@ -192,7 +203,7 @@ impl ResultChecker {
                 self.on_statement_end(outcome)
             }
             SqlEvent::Completed(outcome) => self.check_outcome(outcome),
-            SqlEvent::StartedInTxn(client, text, is_implicit, _) => {
+            SqlEvent::StartedInTxn { client, text, is_implicit, .. } => {
                 self.on_statement_start(client, text, *is_implicit);
                 None
             }
@@ -200,7 +211,7 @@ impl ResultChecker {
                 self.abort(client, *ends_block);
                 None
             }
-            SqlEvent::Recovered(_) | SqlEvent::Started(..) | SqlEvent::Blocked(..) => None,
+            SqlEvent::Recovered(_) | SqlEvent::Started { .. } | SqlEvent::Blocked { .. } => None,
         }
     }
 }
@@ -208,27 +219,27 @@ impl ResultChecker {
 impl Monitor<Process> for ResultChecker {
     fn observe(
         &mut self,
-        moment: EventMeta,
-        seen: Observation<'_, SqlEvent>,
+        meta: EventMeta,
+        observation: Observation<'_, SqlEvent>,
         cluster: &ClusterView<'_, Process>,
         _: &mut CommonMetrics,
     ) -> MonitorResult {
-        let Observation::Lab(event) = seen else { return MonitorResult::default() };
+        let Observation::Lab(event) = observation else { return MonitorResult::default() };
         if let Some(Config::Gateway(config)) =
             cluster.nodes().next().and_then(|it| cluster.config(it))
         {
-            self.reference.watch(config.budget);
+            self.reference.set_budget(config.budget);
         }
         let seq = match event {
             SqlEvent::Completed(outcome) => outcome.seq,
-            SqlEvent::StartedInTxn(.., seq) | SqlEvent::Aborted { seq, .. } => *seq,
+            SqlEvent::StartedInTxn { seq, .. } | SqlEvent::Aborted { seq, .. } => *seq,
             SqlEvent::Recovered(clients) => {
                 self.reorder_buffer.clear();
                 self.next_seq = 1;
                 self.on_gateway_restart(clients);
                 return MonitorResult::default();
             }
-            SqlEvent::Started(..) | SqlEvent::Blocked(..) => return MonitorResult::default(),
+            SqlEvent::Started { .. } | SqlEvent::Blocked { .. } => return MonitorResult::default(),
         };
         if seq < self.next_seq {
             // The gateway restarted; events that it had not emitted are lost.
@@ -242,7 +253,7 @@ impl Monitor<Process> for ResultChecker {
             if let Some(mismatch) = self.apply_event(&event) {
                 self.mismatches += 1;
                 if self.first_mismatch.is_none() {
-                    self.first_mismatch = Some((moment.seq, mismatch));
+                    self.first_mismatch = Some((meta.seq, mismatch));
                     violated = true;
                 }
             }
@@ -253,14 +264,14 @@ impl Monitor<Process> for ResultChecker {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum SqlInvariant {
-    RightAnswers,
+    CorrectResults,
 }
 
 type Observed<'p> = CheckInput<'p, ResultChecker, SqlMetrics>;
 
 impl Invariant<Process> for SqlInvariant {
     fn from_keyword(word: &str) -> Option<Self> {
-        (word == keywords::RIGHT_ANSWERS).then_some(Self::RightAnswers)
+        (word == keywords::CORRECT_RESULTS).then_some(Self::CorrectResults)
     }
 
     fn is_checked_at_end(self) -> bool {
@@ -279,7 +290,7 @@ impl Invariant<Process> for SqlInvariant {
         let mismatches: u64 = clusters.iter().map(|observed| observed.monitor.mismatches).sum();
         match clusters.iter().find_map(|observed| observed.monitor.first_mismatch.as_ref()) {
             None => {
-                let right = pluralize(
+                let checked = pluralize(
                     clusters.iter().map(|observed| observed.monitor.checked).sum::<u64>(),
                     "result",
                 );
@@ -292,9 +303,11 @@ impl Invariant<Process> for SqlInvariant {
                     total => format!(", {total} {label}"),
                 };
                 let partial = suffix(|checker| checker.partial, "marked as partial");
-                let over_limit =
-                    suffix(|checker| checker.over_limit, "unchecked (reference exceeded a resource limit)");
-                format!("{right} correct{partial}{over_limit}")
+                let over_limit = suffix(
+                    |checker| checker.over_limit,
+                    "unchecked (reference exceeded a resource limit)",
+                );
+                format!("{checked} correct{partial}{over_limit}")
             }
             Some((_, first_mismatch)) => {
                 format!("{}; first: {first_mismatch}", pluralize(mismatches, "incorrect result"))
@@ -317,16 +330,19 @@ mod tests {
 
     #[test]
     fn reference_limit_errors_are_not_mismatches() {
-        let result = |done: &str| {
-            StatementResult::Done(Reply { command_tag: done.into(), ..Reply::default() })
+        let result = |tag: &str| {
+            StatementResult::Done(Reply { command_tag: tag.into(), ..Reply::default() })
         };
-        let (stop, other) = (SqlError::new(SqlState::OutOfMemory, "out of memory"), SqlError::new(SqlState::UndefinedTable, "no such table"));
+        let (limit_error, table_error) = (
+            SqlError::new(SqlState::OutOfMemory, "out of memory"),
+            SqlError::new(SqlState::UndefinedTable, "no such table"),
+        );
         let mut checker = ResultChecker::default();
-        assert_eq!(checker.compare("select", &result("SELECT 0"), Err(stop.clone())), None);
-        assert!(checker.compare("select", &result("SELECT 0"), Err(other.clone())).is_some());
+        assert_eq!(checker.compare("select", &result("SELECT 0"), Err(limit_error.clone())), None);
+        assert!(checker.compare("select", &result("SELECT 0"), Err(table_error.clone())).is_some());
         // After the reference misses a write, nothing more is checked.
-        assert_eq!(checker.compare("insert", &result("INSERT 0"), Err(stop)), None);
-        assert_eq!(checker.compare("select", &result("SELECT 0"), Err(other)), None);
+        assert_eq!(checker.compare("insert", &result("INSERT 0"), Err(limit_error)), None);
+        assert_eq!(checker.compare("select", &result("SELECT 0"), Err(table_error)), None);
         assert_eq!((checker.checked, checker.over_limit), (1, 3));
     }
 

@@ -3,17 +3,13 @@
 use shardlab_base::text::KeywordDoc;
 
 /// Keywords that declare a cluster.
-pub const STATEMENTS: &[KeywordDoc] =
-    &[("sql", "a sharded SQL database with one gateway")];
+pub const STATEMENTS: &[KeywordDoc] = &[("sql", "a sharded SQL database with one gateway")];
 
 pub const EXAMPLES: &[KeywordDoc] = &[("sql", "sql      a: 4 shards, row 1us")];
 
 pub const OPTIONS: &[KeywordDoc] = &[
     ("shards", "number of shards: 4 shards"),
-    (
-        "replicas",
-        "replicas per shard; writes go to all, reads to one: 2 replicas",
-    ),
+    ("replicas", "replicas per shard; writes go to all, reads to one: 2 replicas"),
     (
         "hedge",
         "delay or latency percentile after which a read is also sent to another replica: hedge \
@@ -53,9 +49,9 @@ pub const DURATION_METRICS: &[&str] = &["query-time"];
 /// Generic client metrics that this lab also reports.
 pub const CLIENT_METRICS: &[&str] = &["throughput", "latency", "p50", "p99", "failed"];
 
-pub const RIGHT_ANSWERS: &str = "correct-results";
+pub const CORRECT_RESULTS: &str = "correct-results";
 
 pub const INVARIANTS: &[KeywordDoc] =
-    &[(RIGHT_ANSWERS, "every result matches that of a single-node reference database")];
+    &[(CORRECT_RESULTS, "every result matches that of a single-node reference database")];
 
 pub const SUGGESTED_EXPECTATION: &str = "expect correct-results";

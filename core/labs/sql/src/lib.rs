@@ -28,8 +28,8 @@ pub mod command;
 pub mod cost;
 pub mod display;
 pub mod dry_run;
-pub mod fact;
 pub mod gateway;
+pub mod inspect;
 pub mod invariants;
 pub mod keywords;
 pub mod machine;
@@ -63,15 +63,15 @@ impl Lab for Process {
     const INFO: &LabInfo = &build::INFO;
     const BUGS: &[(bugs::Bug, &str, &str)] = bugs::BUGS;
     const FORMAT: Formatters<Self> = Formatters {
-        state: fact::describe_state,
-        disk: fact::describe_disk,
+        state: inspect::describe_state,
+        disk: inspect::describe_disk,
         message: display::message,
         message_kind: Message::kind,
-        message_class: Message::form,
+        message_class: Message::class,
         timer: display::timer,
         request: display::request,
         event: display::event,
         trigger: display::trigger,
-        marker: display::mark,
+        marker: display::timeline_marker,
     };
 }

@@ -61,7 +61,11 @@ pub struct SqlDurableState {
 pub enum SqlWalRecord {
     Snapshot(Box<GatewaySnapshot>),
     /// A non-transactional write.
-    Write(u64, Rc<ShardRequest>, BudgetRef),
+    Write {
+        seq: u64,
+        payload: Rc<ShardRequest>,
+        budget: BudgetRef,
+    },
     /// The write set of a prepared transaction.
     Prepare(Box<ShardTxn>),
     Commit(Rc<ShardRequest>),
@@ -123,7 +127,7 @@ impl Machine for Process {
     fn apply_write(durable: &mut SqlDurableState, write: SqlWalRecord) {
         match write {
             SqlWalRecord::Snapshot(snapshot) => durable.gateway = Some(snapshot),
-            SqlWalRecord::Write(seq, payload, budget) => {
+            SqlWalRecord::Write { seq, payload, budget } => {
                 let state = durable.shard.get_or_insert_default();
                 state.store.budget = budget;
                 state.apply_write(seq, &payload);
@@ -139,10 +143,16 @@ impl Machine for Process {
 
     fn step(&mut self, input: Input<Self>, ctx: &mut Context<'_, Self>) {
         match (self, input) {
-            (Self::Gateway(gateway), Input::Request { request: Request::Run(command, status), .. }) => {
+            (
+                Self::Gateway(gateway),
+                Input::Request { request: Request::Run(command, status), .. },
+            ) => {
                 with_single_save(ctx, |ctx| gateway.on_request(&command, status, ctx));
             }
-            (Self::Gateway(gateway), Input::Message { from, message: Message::Response(response) }) => {
+            (
+                Self::Gateway(gateway),
+                Input::Message { from, message: Message::Response(response) },
+            ) => {
                 with_single_save(ctx, |ctx| gateway.on_response(from, &response, ctx));
             }
             (Self::Gateway(gateway), Input::Timer(timer)) => {
@@ -151,8 +161,8 @@ impl Machine for Process {
             (Self::Shard(shard), Input::Message { from, message: Message::Request(request) }) => {
                 shard.on_request(from, &request, ctx);
             }
-            (Self::Shard(shard), Input::Message { message: Message::Scan(work), .. }) => {
-                shard.on_batch_scanned(work.request_id, ctx);
+            (Self::Shard(shard), Input::Message { message: Message::Scan(batch), .. }) => {
+                shard.on_batch_scanned(batch.request_id, ctx);
             }
             (Self::Shard(shard), Input::Message { message: Message::Cancel(request_id), .. }) => {
                 shard.cancel(request_id);
@@ -174,8 +184,8 @@ impl Machine for Process {
     }
 
     fn disk_bytes(durable: &SqlDurableState) -> u64 {
-        let parts = durable.shard.iter().flat_map(|state| state.store.partitions());
-        let rows = parts.flat_map(|(_, part)| part.rows());
+        let partitions = durable.shard.iter().flat_map(|state| state.store.partitions());
+        let rows = partitions.flat_map(|(_, partition)| partition.rows());
         let rows =
             rows.map(|row| row.iter().map(shardlab_sql::Value::size_bytes).sum::<u64>()).sum();
         durable.gateway.as_ref().map_or(rows, |snapshot| snapshot.bytes())
@@ -184,7 +194,7 @@ impl Machine for Process {
     fn message_bytes(message: &Message) -> u64 {
         match message {
             Message::Request(request) => request.payload.bytes(),
-            Message::Response(response) => response.answer.bytes(),
+            Message::Response(response) => response.payload.bytes(),
             // A self-message that never crosses the network.
             Message::Scan(_) => 0,
             Message::Cancel(_) => CANCEL_BYTES,
@@ -194,7 +204,7 @@ impl Machine for Process {
     fn message_entries(message: &Message) -> u64 {
         match message {
             Message::Request(request) => request.payload.rows(),
-            Message::Response(response) => response.answer.rows(),
+            Message::Response(response) => response.payload.rows(),
             Message::Scan(ScanBatch { rows, .. }) => *rows,
             Message::Cancel(_) => 0,
         }
@@ -203,7 +213,7 @@ impl Machine for Process {
     fn write_bytes(write: &SqlWalRecord) -> u64 {
         match write {
             SqlWalRecord::Snapshot(snapshot) => snapshot.bytes(),
-            SqlWalRecord::Write(_, payload, _) | SqlWalRecord::Commit(payload) => payload.bytes(),
+            SqlWalRecord::Write { payload, .. } | SqlWalRecord::Commit(payload) => payload.bytes(),
             SqlWalRecord::Prepare(prepared) => prepared.bytes(),
         }
     }

@@ -22,11 +22,11 @@ pub enum Message {
     Cancel(ShardRequestId),
 }
 
-tagged!(Message { 0 Request(a), 1 Response(a), 2 Scan(a), 3 Cancel(a) });
+tagged!(Message { 0 Request(payload), 1 Response(payload), 2 Scan(payload), 3 Cancel(payload) });
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct ShardRequestId {
-    pub statement: u64,
+    pub statement_id: u64,
     pub round: u32,
     /// Index of the request within its round.
     pub slot: u32,
@@ -49,14 +49,14 @@ impl Hash for RequestEnvelope {
 #[derive(Clone, Debug)]
 pub struct ResponseEnvelope {
     pub request_id: ShardRequestId,
-    pub answer: Rc<ShardResponse>,
+    pub payload: Rc<ShardResponse>,
     pub rows_scanned: u64,
 }
 
 impl Hash for ResponseEnvelope {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        (self.request_id, self.rows_scanned, self.answer.bytes()).hash(state);
-        match &*self.answer {
+        (self.request_id, self.rows_scanned, self.payload.bytes()).hash(state);
+        match &*self.payload {
             ShardResponse::Rows(rows) => rows.hash(state),
             // The trace hash must not depend on the memory layout of rows.
             ShardResponse::Groups(block) => {
@@ -89,11 +89,11 @@ impl Message {
 
     /// The message's shape in diagrams.
     #[must_use]
-    pub fn form(&self) -> MessageClass {
+    pub fn class(&self) -> MessageClass {
         match self {
             Self::Request(request) if request.write_seq.is_some() => MessageClass::Data,
             Self::Request(_) => MessageClass::Request,
-            Self::Response(response) if matches!(*response.answer, ShardResponse::Failed(_)) => {
+            Self::Response(response) if matches!(*response.payload, ShardResponse::Failed(_)) => {
                 MessageClass::Reject
             }
             Self::Response(_) => MessageClass::Response,
@@ -125,19 +125,19 @@ pub enum Timer {
     Hedge(u64),
 }
 
-tagged!(Timer { 0 Timeout(a), 1 Retransmit(a), 2 Hedge(a) });
+tagged!(Timer { 0 Timeout(payload), 1 Retransmit(payload), 2 Hedge(payload) });
 
 #[derive(Clone, Debug)]
 pub enum SqlEvent {
     /// A non-transactional statement started.
-    Started(Rc<str>, Rc<str>),
+    Started { client: Rc<str>, text: Rc<str> },
     /// A statement finished or timed out.
     Completed(Rc<StatementOutcome>),
     /// A statement started in a transaction, which is implicit if it spans only that statement.
     /// `seq` is the gateway's event sequence number.
-    StartedInTxn(Rc<str>, Rc<str>, bool, u64),
+    StartedInTxn { client: Rc<str>, text: Rc<str>, is_implicit: bool, seq: u64 },
     /// A statement waits for a lock held by the `blockers` clients.
-    Blocked(Rc<str>, Rc<str>, Rc<[Rc<str>]>),
+    Blocked { client: Rc<str>, text: Rc<str>, blockers: Rc<[Rc<str>]> },
     /// The gateway restarted. The listed clients' transactions will commit; other open ones are
     /// lost.
     Recovered(Rc<[Rc<str>]>),
@@ -152,7 +152,7 @@ pub enum SqlEvent {
 }
 
 tagged!(SqlEvent {
-    0 Started(a, b), 1 Completed(a), 2 StartedInTxn(a, b, c, d), 3 Blocked(a, b, c), 4 Recovered(a),
+    0 Started { client, text }, 1 Completed(payload), 2 StartedInTxn { client, text, is_implicit, seq }, 3 Blocked { client, text, blockers }, 4 Recovered(payload),
     5 Aborted { client, ends_block, seq },
 });
 
@@ -172,22 +172,24 @@ pub struct StatementOutcome {
     /// The statement was reported as pending earlier, or resumed after a restart.
     pub was_pending: bool,
     pub cost: StatementCost,
-    pub hedged: HedgeStats,
+    pub hedge_stats: HedgeStats,
     pub plan: Option<Rc<Plan>>,
 }
 
 impl Hash for StatementOutcome {
     fn hash<H: Hasher>(&self, state: &mut H) {
         (&self.client, &self.text, self.latency, self.was_pending, &self.cost).hash(state);
-        if !self.hedged.shards.is_empty() {
-            self.hedged.shards.hash(state);
+        if !self.hedge_stats.hedges.is_empty() {
+            self.hedge_stats.hedges.hash(state);
         }
         match &self.result {
             StatementResult::Done(reply) => (0_u8, &reply.command_tag, &reply.rows).hash(state),
             StatementResult::Error(error) => (1_u8, error.state.code()).hash(state),
-            StatementResult::Silent(shards) => (2_u8, shards).hash(state),
+            StatementResult::TimedOut(shards) => (2_u8, shards).hash(state),
             StatementResult::Pending(shards) => (3_u8, shards).hash(state),
-            StatementResult::Partial(reply, shards) => (4_u8, &reply.rows, shards).hash(state),
+            StatementResult::Partial { reply, unresponsive: shards } => {
+                (4_u8, &reply.rows, shards).hash(state)
+            }
         }
     }
 }
@@ -198,11 +200,14 @@ pub enum StatementResult {
     Error(SqlError),
     /// Timed out without effect. Lists the unresponsive node indexes; empty if it only waited in
     /// the queue.
-    Silent(Vec<u32>),
+    TimedOut(Vec<u32>),
     /// Timed out before these nodes acknowledged a write, which will still complete.
     Pending(Vec<u32>),
     /// The result lacks the rows of these unresponsive nodes.
-    Partial(Reply, Vec<u32>),
+    Partial {
+        reply: Reply,
+        unresponsive: Vec<u32>,
+    },
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -212,7 +217,7 @@ pub struct HedgeStats {
     /// Number of shard reads, hedged or not.
     pub reads: u32,
     /// The shard of each hedged read, and whether the hedge won.
-    pub shards: Vec<(u32, bool)>,
+    pub hedges: Vec<(u32, bool)>,
 }
 
 impl StatementResult {
@@ -220,8 +225,8 @@ impl StatementResult {
     #[must_use]
     pub fn reply(&self) -> Option<&Reply> {
         match self {
-            Self::Done(reply) | Self::Partial(reply, _) => Some(reply),
-            Self::Error(_) | Self::Silent(_) | Self::Pending(_) => None,
+            Self::Done(reply) | Self::Partial { reply, .. } => Some(reply),
+            Self::Error(_) | Self::TimedOut(_) | Self::Pending(_) => None,
         }
     }
 }
@@ -229,8 +234,8 @@ impl StatementResult {
 impl StatementOutcome {
     /// Whether the statement timed out.
     #[must_use]
-    pub fn is_unanswered(&self) -> bool {
-        matches!(self.result, StatementResult::Silent(_) | StatementResult::Pending(_))
+    pub fn is_timed_out(&self) -> bool {
+        matches!(self.result, StatementResult::TimedOut(_) | StatementResult::Pending(_))
     }
 
     /// Whether the statement ran a plan and returned a result set.

@@ -32,7 +32,7 @@ pub struct SqlMetrics {
 struct StatementStats {
     last: Option<CompletedStatement>,
     query_latencies: Histogram,
-    unanswered: u64,
+    timeouts: u64,
     partial: u64,
     /// Successful statements that read from all shards.
     scatters: u64,
@@ -45,36 +45,36 @@ struct StatementStats {
 impl StatementStats {
     fn add(&mut self, completed: &CompletedStatement) {
         let outcome = &completed.outcome;
-        self.unanswered += u64::from(outcome.is_unanswered());
+        self.timeouts += u64::from(outcome.is_timed_out());
         if outcome.is_query() && !outcome.was_pending {
             self.query_latencies.add(outcome.latency);
         }
-        self.partial += u64::from(matches!(outcome.result, StatementResult::Partial(..)));
+        self.partial += u64::from(matches!(outcome.result, StatementResult::Partial { .. }));
         self.scatters += u64::from(outcome.result.reply().is_some_and(|it| it.traffic.scatters));
-        self.shard_reads += u64::from(outcome.hedged.reads);
-        self.hedges += outcome.hedged.shards.len() as u64;
-        self.hedges_won += outcome.hedged.shards.iter().filter(|(_, won)| *won).count() as u64;
+        self.shard_reads += u64::from(outcome.hedge_stats.reads);
+        self.hedges += outcome.hedge_stats.hedges.len() as u64;
+        self.hedges_won += outcome.hedge_stats.hedges.iter().filter(|(_, won)| *won).count() as u64;
         self.last = Some(completed.clone());
     }
 
     fn metric(&self, keyword: &str, now: Time) -> Option<Number> {
-        let time =
-            |span: Duration| (self.query_latencies.total() > 0).then(|| Number::time(span.0));
+        let latency_metric =
+            |latency: Duration| (self.query_latencies.total() > 0).then(|| Number::time(latency.0));
         match keyword {
-            "statement-timeouts" | "failed" => Some(Number::count(self.unanswered)),
+            "statement-timeouts" | "failed" => Some(Number::count(self.timeouts)),
             "incomplete" => Some(Number::count(self.partial)),
             "scatters" => Some(Number::count(self.scatters)),
             "shard-reads" => Some(Number::count(self.shard_reads)),
             "hedges" => Some(Number::count(self.hedges)),
             "hedges-won" => Some(Number::count(self.hedges_won)),
             "throughput" => {
-                let done = u128::from(self.query_latencies.total());
+                let query_count = u128::from(self.query_latencies.total());
                 // Converts queries per microsecond to millionths of a query per second.
-                Some(Number::rate(done * 1_000_000_000_000 / u128::from(now.0.max(1))))
+                Some(Number::rate(query_count * 1_000_000_000_000 / u128::from(now.0.max(1))))
             }
-            "latency" => time(self.query_latencies.mean()),
-            "p50" => time(self.query_latencies.quantile(500)),
-            "p99" => time(self.query_latencies.quantile(990)),
+            "latency" => latency_metric(self.query_latencies.mean()),
+            "p50" => latency_metric(self.query_latencies.quantile(500)),
+            "p99" => latency_metric(self.query_latencies.quantile(990)),
             _ => statement_metric(keyword, &self.last.as_ref()?.outcome),
         }
     }
@@ -104,11 +104,11 @@ fn statement_metric(keyword: &str, outcome: &StatementOutcome) -> Option<Number>
 impl SqlMetrics {
     fn add(&mut self, completed: CompletedStatement) {
         let client = &completed.outcome.client;
-        if completed.outcome.is_unanswered() {
+        if completed.outcome.is_timed_out() {
             self.first_timeout_seq.get_or_insert(completed.seq);
         }
         self.total.add(&completed);
-        match self.clients.iter_mut().find(|(known, _)| known == client) {
+        match self.clients.iter_mut().find(|(client_name, _)| client_name == client) {
             Some((_, stats)) => stats.add(&completed),
             None => {
                 let mut stats = StatementStats::default();
@@ -137,14 +137,15 @@ impl MetricsCollector for SqlMetrics {
         let SqlEvent::Completed(outcome) = event else { return };
         let bucket = common.series.bucket_mut(at);
         match outcome.result {
-            StatementResult::Done(_) | StatementResult::Partial(..) if !outcome.was_pending => {
+            StatementResult::Done(_) | StatementResult::Partial { .. } if !outcome.was_pending => {
                 bucket.succeeded += 1;
                 bucket.latency_sum += outcome.latency.0;
                 bucket.latency_max = bucket.latency_max.max(outcome.latency.0);
             }
-            StatementResult::Done(_) | StatementResult::Partial(..) | StatementResult::Error(_) => {
-            }
-            StatementResult::Silent(_) | StatementResult::Pending(_) => bucket.failed += 1,
+            StatementResult::Done(_)
+            | StatementResult::Partial { .. }
+            | StatementResult::Error(_) => {}
+            StatementResult::TimedOut(_) | StatementResult::Pending(_) => bucket.failed += 1,
         }
         self.add(CompletedStatement { at, seq, outcome: outcome.clone() });
     }
@@ -155,26 +156,28 @@ impl MetricsCollector for SqlMetrics {
         clusters: &(impl Iterator<Item = &'m Self> + Clone),
         now: Time,
     ) -> Option<Number> {
-        let all = clusters.clone().filter_map(|metrics| metrics.total.metric(keyword, now));
-        all.reduce(|max, other| if other.millionths > max.millionths { other } else { max })
+        let values = clusters.clone().filter_map(|metrics| metrics.total.metric(keyword, now));
+        values.reduce(|max, other| if other.millionths > max.millionths { other } else { max })
     }
 
     fn attempt_outcome(event: &SqlEvent) -> Option<AttemptOutcome> {
         match event {
             SqlEvent::Completed(outcome) => match outcome.result {
-                StatementResult::Done(_) | StatementResult::Partial(..) if outcome.is_query() => {
+                StatementResult::Done(_) | StatementResult::Partial { .. }
+                    if outcome.is_query() =>
+                {
                     Some(AttemptOutcome::Succeeded(outcome.latency))
                 }
-                StatementResult::Silent(_) | StatementResult::Pending(_) => {
+                StatementResult::TimedOut(_) | StatementResult::Pending(_) => {
                     Some(AttemptOutcome::Failed)
                 }
                 StatementResult::Done(_)
-                | StatementResult::Partial(..)
+                | StatementResult::Partial { .. }
                 | StatementResult::Error(_) => None,
             },
-            SqlEvent::Started(..)
-            | SqlEvent::StartedInTxn(..)
-            | SqlEvent::Blocked(..)
+            SqlEvent::Started { .. }
+            | SqlEvent::StartedInTxn { .. }
+            | SqlEvent::Blocked { .. }
             | SqlEvent::Recovered(_)
             | SqlEvent::Aborted { .. } => None,
         }
@@ -191,7 +194,7 @@ impl MetricsCollector for SqlMetrics {
     }
 
     fn object_metric(&self, keyword: &str, name: &str) -> Option<Number> {
-        let (_, stats) = self.clients.iter().find(|(known, _)| **known == *name)?;
+        let (_, stats) = self.clients.iter().find(|(client_name, _)| **client_name == *name)?;
         stats.metric(keyword, stats.last.as_ref().map_or(Time::ZERO, |last| last.at))
     }
 }

@@ -15,7 +15,7 @@ fn is_commit_point(statement: &Statement) -> bool {
         Statement::Transaction(
             TransactionControl::Commit
                 | TransactionControl::Prepare(_)
-                | TransactionControl::FinishPrepared(..)
+                | TransactionControl::FinishPrepared { .. }
         )
     )
 }
@@ -27,7 +27,7 @@ fn parse_statement(text: &str) -> Option<Statement> {
 impl ResultChecker {
     /// The client's session ID. Session 0 is reserved for non-transactional statements.
     fn session_id(&mut self, client: &Rc<str>) -> u32 {
-        let index = self.clients.iter().position(|known| known == client).unwrap_or_else(|| {
+        let index = self.clients.iter().position(|name| name == client).unwrap_or_else(|| {
             self.clients.push(client.clone());
             self.clients.len() - 1
         });
@@ -36,15 +36,15 @@ impl ResultChecker {
 
     /// Executes a statement, then resumes any sessions that it unblocked.
     fn execute(&mut self, session: u32, statement: &Statement) {
-        if let Progress::Done(answer) = self.reference.start(session, statement) {
-            self.expected_results.insert(session, answer);
+        if let Progress::Done(expected) = self.reference.start(session, statement) {
+            self.expected_results.insert(session, expected);
         }
         self.resume_waiters();
     }
 
     fn resume_waiters(&mut self) {
-        while let Some((session, answer)) = self.reference.resume_next() {
-            self.expected_results.insert(session, answer);
+        while let Some((session, expected)) = self.reference.resume_next() {
+            self.expected_results.insert(session, expected);
         }
     }
 
@@ -72,13 +72,15 @@ impl ResultChecker {
         let commit = Statement::Transaction(TransactionControl::Commit);
         let commit_statement = parse_statement(text).filter(is_commit_point);
         let failed = match result {
-            StatementResult::Pending(_) | StatementResult::Partial(..) => return None,
-            StatementResult::Silent(_) => true,
+            StatementResult::Pending(_) | StatementResult::Partial { .. } => return None,
+            StatementResult::TimedOut(_) => true,
             StatementResult::Error(error) => {
                 // The reference cannot reproduce writes lost in a shard restart, a rejected
                 // scatter or a per-node resource limit.
-                matches!(error.state, SqlState::TransactionRollback | SqlState::ProhibitedSqlStatementAttempted)
-                    || error.is_interrupted()
+                matches!(
+                    error.state,
+                    SqlState::TransactionRollback | SqlState::ProhibitedSqlStatementAttempted
+                ) || error.is_interrupted()
             }
             StatementResult::Done(_) => false,
         };
@@ -90,8 +92,10 @@ impl ResultChecker {
             self.execute(session, commit_statement);
         }
         let mismatch = match self.expected_results.remove(&session) {
-            Some(answer) => self.compare(text, result, answer),
-            None => Some(String::from("completed, but the reference is blocked on another transaction")),
+            Some(expected) => self.compare(text, result, expected),
+            None => {
+                Some(String::from("completed, but the reference is blocked on another transaction"))
+            }
         };
         if *implicit_txn == Some(true) {
             self.execute(session, &commit);

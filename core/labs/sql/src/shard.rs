@@ -28,8 +28,8 @@ impl Default for ShardState {
 impl ShardState {
     /// Returns the number of rows scanned.
     pub(super) fn apply_write(&mut self, seq: u64, payload: &ShardRequest) -> u64 {
-        let (answer, rows_scanned) = self.store.handle_metered(payload);
-        self.last_write = (seq, Rc::new(answer));
+        let (result, rows_scanned) = self.store.handle_metered(payload);
+        self.last_write = (seq, Rc::new(result));
         rows_scanned
     }
 }
@@ -80,7 +80,7 @@ impl Shard {
     pub(super) fn on_request(&mut self, from: NodeId, request: &RequestEnvelope, ctx: Ctx<'_, '_>) {
         match (&*request.payload, request.write_seq) {
             (ShardRequest::InTransaction(..), Some(_)) => self.write_in_txn(from, request, ctx),
-            (ShardRequest::Prepare(..) | ShardRequest::Commit(..), _) => {
+            (ShardRequest::Prepare { .. } | ShardRequest::Commit { .. }, _) => {
                 self.prepare_or_commit(from, request, ctx);
             }
             (_, Some(seq)) => self.write_once(from, (request, seq), ctx),
@@ -90,31 +90,40 @@ impl Shard {
 
     /// Buffers a transactional write in memory until prepare.
     fn write_in_txn(&mut self, from: NodeId, request: &RequestEnvelope, ctx: Ctx<'_, '_>) {
-        let (answer, rows_scanned) = self.state.store.handle_metered(&request.payload);
-        let (request_id, answer) = (request.request_id, Rc::new(answer));
+        let (result, rows_scanned) = self.state.store.handle_metered(&request.payload);
+        let (request_id, result) = (request.request_id, Rc::new(result));
         ctx.send(
             from,
-            Message::Response(Rc::new(ResponseEnvelope { request_id, answer, rows_scanned })),
+            Message::Response(Rc::new(ResponseEnvelope {
+                request_id,
+                payload: result,
+                rows_scanned,
+            })),
         );
     }
 
     /// Responds once the record is durable. Idempotent.
     fn prepare_or_commit(&mut self, from: NodeId, request: &RequestEnvelope, ctx: Ctx<'_, '_>) {
-        let (answer, rows_scanned) = self.state.store.handle_metered(&request.payload);
-        let is_done = matches!(answer, ShardResponse::Done);
-        let (request_id, answer) = (request.request_id, Rc::new(answer));
-        let response =
-            Message::Response(Rc::new(ResponseEnvelope { request_id, answer, rows_scanned }));
+        let (result, rows_scanned) = self.state.store.handle_metered(&request.payload);
+        let succeeded = matches!(result, ShardResponse::Done);
+        let (request_id, result) = (request.request_id, Rc::new(result));
+        let response = Message::Response(Rc::new(ResponseEnvelope {
+            request_id,
+            payload: result,
+            rows_scanned,
+        }));
         if self.early_ack {
             ctx.send(from, response.clone());
         }
         match &*request.payload {
-            ShardRequest::Prepare(txn_id, _) if is_done => {
+            ShardRequest::Prepare { txn_id, .. } if succeeded => {
                 if let Some(prepared) = self.state.store.prepared_txn(*txn_id) {
                     ctx.persist(SqlWalRecord::Prepare(Box::new(prepared)));
                 }
             }
-            ShardRequest::Commit(..) => ctx.persist(SqlWalRecord::Commit(request.payload.clone())),
+            ShardRequest::Commit { .. } => {
+                ctx.persist(SqlWalRecord::Commit(request.payload.clone()))
+            }
             _ => {}
         }
         if !self.early_ack {
@@ -135,17 +144,21 @@ impl Shard {
         }
         let is_new = seq > last_seq;
         let rows_scanned = if is_new { self.state.apply_write(seq, &request.payload) } else { 0 };
-        let answer = self.state.last_write.1.clone();
+        let result = self.state.last_write.1.clone();
         let response = Message::Response(Rc::new(ResponseEnvelope {
             request_id: request.request_id,
-            answer,
+            payload: result,
             rows_scanned,
         }));
         if self.early_ack {
             ctx.send(from, response.clone());
         }
         if is_new {
-            ctx.persist(SqlWalRecord::Write(seq, request.payload.clone(), self.state.store.budget));
+            ctx.persist(SqlWalRecord::Write {
+                seq,
+                payload: request.payload.clone(),
+                budget: self.state.store.budget,
+            });
         } else {
             ctx.fence();
         }
@@ -161,10 +174,14 @@ impl Shard {
             // Retransmission of a read that is still in progress.
             return;
         }
-        let (answer, rows_scanned) = self.state.store.handle_metered(&request.payload);
+        let (result, rows_scanned) = self.state.store.handle_metered(&request.payload);
         self.reads.push(PendingRead {
             requester: from,
-            response: Rc::new(ResponseEnvelope { request_id, answer: Rc::new(answer), rows_scanned }),
+            response: Rc::new(ResponseEnvelope {
+                request_id,
+                payload: Rc::new(result),
+                rows_scanned,
+            }),
             remaining_rows: rows_scanned,
         });
         self.scan_next_batch(self.reads.len() - 1, ctx);
@@ -172,7 +189,8 @@ impl Shard {
 
     fn scan_next_batch(&mut self, index: usize, ctx: Ctx<'_, '_>) {
         let PendingRead { response, remaining_rows, .. } = &mut self.reads[index];
-        let rows = if self.cancellable { SCAN_BATCH_ROWS.min(*remaining_rows) } else { *remaining_rows };
+        let rows =
+            if self.cancellable { SCAN_BATCH_ROWS.min(*remaining_rows) } else { *remaining_rows };
         *remaining_rows -= rows;
         ctx.send(ctx.id, Message::Scan(ScanBatch { request_id: response.request_id, rows }));
     }

@@ -74,7 +74,8 @@ impl Spec {
                     return reader.expected_next("`shards` or `replicas`");
                 }
                 if u64::from(self.replicas) > MAX_REPLICAS {
-                    return reader.fail(format!("a shard can have at most {MAX_REPLICAS} replicas"));
+                    return reader
+                        .fail(format!("a shard can have at most {MAX_REPLICAS} replicas"));
                 }
                 if self.replicas * common.nodes > MAX_NODES {
                     return reader.fail(format!("a cluster can have at most {MAX_NODES} nodes"));
@@ -91,8 +92,6 @@ impl Spec {
                 return Ok(HedgePolicy::Quantile(permille));
             }
         }
-        reader
-            .duration("a latency percentile (`p95`) or a hedge delay")
-            .map(HedgePolicy::After)
+        reader.duration("a latency percentile (`p95`) or a hedge delay").map(HedgePolicy::After)
     }
 }

@@ -39,7 +39,7 @@ impl QueuedStatement {
     }
 
     /// Whether this is transaction control, including savepoints.
-    pub(super) fn is_control(&self) -> bool {
+    pub(super) fn is_txn_control(&self) -> bool {
         matches!(*self.statement, Statement::Transaction(_))
     }
 
@@ -48,7 +48,7 @@ impl QueuedStatement {
         matches!(
             *self.statement,
             Statement::Transaction(
-                TransactionControl::Prepare(_) | TransactionControl::FinishPrepared(..)
+                TransactionControl::Prepare(_) | TransactionControl::FinishPrepared { .. }
             )
         )
     }
@@ -82,7 +82,7 @@ pub(super) struct RequestSlot {
     /// earlier writes.
     first_error: Option<Rc<ShardResponse>>,
     /// The response, rows scanned and latency.
-    pub answer: Option<(Rc<ShardResponse>, u64, Duration)>,
+    pub response: Option<(Rc<ShardResponse>, u64, Duration)>,
 }
 
 /// The cost of one shard request.
@@ -97,32 +97,37 @@ pub(super) struct RequestCost {
 
 impl RequestSlot {
     pub(super) fn is_answered(&self) -> bool {
-        self.answer.is_some()
+        self.response.is_some()
     }
 
     /// An unanswered request is charged a latency of `round_duration`.
-    pub(super) fn cost(&self, waited: Duration) -> RequestCost {
+    pub(super) fn cost(&self, round_duration: Duration) -> RequestCost {
         let attempts = u64::from(self.attempts);
         let (rows, bytes) = (attempts * self.payload.rows(), attempts * self.payload.bytes());
-        match &self.answer {
-            Some((answer, rows_scanned, latency)) => {
-                RequestCost { rows: rows + answer.rows(), bytes: bytes + answer.bytes(), rows_scanned: *rows_scanned, latency: *latency }
-            }
-            None => RequestCost { rows, bytes, rows_scanned: 0, latency: waited },
+        match &self.response {
+            Some((response, rows_scanned, latency)) => RequestCost {
+                rows: rows + response.rows(),
+                bytes: bytes + response.bytes(),
+                rows_scanned: *rows_scanned,
+                latency: *latency,
+            },
+            None => RequestCost { rows, bytes, rows_scanned: 0, latency: round_duration },
         }
     }
 
     pub(super) fn rows_returned(&self) -> u64 {
-        self.answer.as_ref().map_or(0, |(answer, ..)| answer.rows())
+        self.response.as_ref().map_or(0, |(response, ..)| response.rows())
     }
 }
 
 fn is_write_request(payload: &ShardRequest) -> bool {
     match payload {
-        ShardRequest::DefineTable(_) | ShardRequest::DropTable(_) | ShardRequest::Write(..) => true,
-        ShardRequest::Prepare(..) | ShardRequest::Commit(..) => true,
+        ShardRequest::DefineTable(_) | ShardRequest::DropTable(_) | ShardRequest::Write { .. } => {
+            true
+        }
+        ShardRequest::Prepare { .. } | ShardRequest::Commit { .. } => true,
         ShardRequest::InTransaction(_, request) => is_write_request(request),
-        ShardRequest::Run(..) | ShardRequest::Probe(..) => false,
+        ShardRequest::Run { .. } | ShardRequest::Probe { .. } => false,
     }
 }
 
@@ -149,7 +154,7 @@ pub(super) struct RunningStatement {
     /// The client was told that the write timed out but will still complete.
     pub reported_pending: bool,
     pub cost: StatementCost,
-    pub hedged: HedgeStats,
+    pub hedge_stats: HedgeStats,
     /// Nodes that timed out. Later rounds skip their shards.
     pub skipped_nodes: Vec<u32>,
 }
@@ -187,13 +192,13 @@ impl RunningStatement {
             last_attempt_seq: 0,
             reported_pending: false,
             cost: StatementCost { shard_count: shards as u32, ..StatementCost::default() },
-            hedged: HedgeStats { replicas, ..HedgeStats::default() },
+            hedge_stats: HedgeStats { replicas, ..HedgeStats::default() },
             skipped_nodes: Vec::new(),
         }
     }
 
     pub(super) fn start_round(&mut self, requests: Vec<(usize, ShardRequest)>, now: Time) {
-        let (stages, replicas) = (self.job.stages(), self.hedged.replicas);
+        let (stages, replicas) = (self.job.stages(), self.hedge_stats.replicas);
         let slot = |(index, (shard, payload)): (usize, (usize, ShardRequest))| {
             let is_missing =
                 self.skipped_nodes.iter().any(|node| node % self.cost.shard_count == shard as u32);
@@ -208,7 +213,7 @@ impl RunningStatement {
                 attempts: 1,
                 ack_mask: 0,
                 first_error: None,
-                answer: is_missing.then(empty_response),
+                response: is_missing.then(empty_response),
             }
         };
         self.slots = requests.into_iter().enumerate().map(slot).collect();
@@ -218,7 +223,7 @@ impl RunningStatement {
             // Writes go to every replica.
             self.slots.iter_mut().for_each(|slot| slot.attempts = replicas);
         } else {
-            self.hedged.reads += self.slots.len() as u32;
+            self.hedge_stats.reads += self.slots.len() as u32;
         }
     }
 
@@ -231,7 +236,7 @@ impl RunningStatement {
     }
 
     fn node_index(&self, shard: u32, replica: u32) -> u32 {
-        shard + replica % self.hedged.replicas * self.cost.shard_count
+        shard + replica % self.hedge_stats.replicas * self.cost.shard_count
     }
 
     /// For a read, the replica tried last. For a write, all replicas that have not acknowledged it.
@@ -239,7 +244,7 @@ impl RunningStatement {
         if self.write_seq.is_none() {
             return [self.node_index(slot.shard, slot.first_replica + slot.attempts - 1)].into();
         }
-        let pending = (0..self.hedged.replicas).filter(|it| slot.ack_mask & 1 << it == 0);
+        let pending = (0..self.hedge_stats.replicas).filter(|it| slot.ack_mask & 1 << it == 0);
         pending.map(|replica| self.node_index(slot.shard, replica)).collect()
     }
 
@@ -247,8 +252,8 @@ impl RunningStatement {
     pub(super) fn pending_requests(&self) -> impl Iterator<Item = (u32, RequestEnvelope)> {
         let pending = self.slots.iter().enumerate().filter(|(_, slot)| !slot.is_answered());
         pending.flat_map(|(index, slot)| {
-            let (statement, round) = (self.queued.id, self.round);
-            let request_id = ShardRequestId { statement, round, slot: index as u32 };
+            let (statement_id, round) = (self.queued.id, self.round);
+            let request_id = ShardRequestId { statement_id, round, slot: index as u32 };
             let request = RequestEnvelope {
                 request_id,
                 write_seq: self.write_seq,
@@ -261,7 +266,7 @@ impl RunningStatement {
     /// Redirects unanswered reads to the next replica. Returns false for writes and unreplicated
     /// shards.
     pub(super) fn rotate_replicas(&mut self) -> bool {
-        let replicas = self.hedged.replicas;
+        let replicas = self.hedge_stats.replicas;
         if replicas == 1 || self.write_seq.is_some() {
             return false;
         }
@@ -276,9 +281,11 @@ impl RunningStatement {
             match self.write_seq {
                 Some(_) => nodes.append(&mut self.targets(slot)),
                 None => {
-                    let contacted = 0..slot.attempts.min(self.hedged.replicas);
+                    let contacted = 0..slot.attempts.min(self.hedge_stats.replicas);
                     nodes.extend(
-                        contacted.map(|it| self.node_index(slot.shard, slot.first_replica + it)),
+                        contacted.map(|attempt| {
+                            self.node_index(slot.shard, slot.first_replica + attempt)
+                        }),
                     );
                 }
             }
@@ -295,7 +302,7 @@ impl RunningStatement {
         response: &ResponseEnvelope,
         now: Time,
     ) -> RoundProgress {
-        let (replicas, shard_count) = (self.hedged.replicas, self.cost.shard_count);
+        let (replicas, shard_count) = (self.hedge_stats.replicas, self.cost.shard_count);
         let latency = now.since(self.round_started_at);
         let mut progress = RoundProgress::default();
         let is_current = response.request_id.round == self.round;
@@ -305,27 +312,27 @@ impl RunningStatement {
         };
         if self.write_seq.is_some() {
             slot.ack_mask |= 1 << (from / shard_count);
-            if matches!(*response.answer, ShardResponse::Failed(_)) {
-                slot.first_error.get_or_insert_with(|| response.answer.clone());
+            if matches!(*response.payload, ShardResponse::Failed(_)) {
+                slot.first_error.get_or_insert_with(|| response.payload.clone());
             }
             if slot.ack_mask.count_ones() < replicas {
                 return progress;
             }
         } else {
             progress.latency = Some(latency);
-            let contacted =
-                (0..slot.attempts.min(replicas)).map(|it| (slot.first_replica + it) % replicas);
+            let contacted = (0..slot.attempts.min(replicas))
+                .map(|attempt| (slot.first_replica + attempt) % replicas);
             progress.to_cancel = contacted
-                .map(|it| slot.shard + it * shard_count)
+                .map(|replica| slot.shard + replica * shard_count)
                 .filter(|it| *it != from)
                 .collect();
             if !progress.to_cancel.is_empty() {
                 let hedge_won = from != slot.shard + slot.first_replica * shard_count;
-                self.hedged.shards.push((slot.shard, hedge_won));
+                self.hedge_stats.hedges.push((slot.shard, hedge_won));
             }
         }
-        let answer = slot.first_error.take().unwrap_or_else(|| response.answer.clone());
-        slot.answer = Some((answer, response.rows_scanned, latency));
+        let payload = slot.first_error.take().unwrap_or_else(|| response.payload.clone());
+        slot.response = Some((payload, response.rows_scanned, latency));
         progress.is_complete = self.is_answered();
         progress
     }
@@ -334,11 +341,11 @@ impl RunningStatement {
     pub(super) fn finish_round(&mut self, now: Time) -> Vec<ShardResponse> {
         self.cost.add_round(&self.slots, now.since(self.round_started_at));
         let slots = core::mem::take(&mut self.slots);
-        let answer = |slot: RequestSlot| match slot.answer {
-            Some((answer, ..)) => Rc::unwrap_or_clone(answer),
+        let into_response = |slot: RequestSlot| match slot.response {
+            Some((response, ..)) => Rc::unwrap_or_clone(response),
             None => ShardResponse::Rows(Vec::new()),
         };
-        slots.into_iter().map(answer).collect()
+        slots.into_iter().map(into_response).collect()
     }
 
     /// Resets timing after a gateway restart.

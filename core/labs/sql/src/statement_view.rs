@@ -18,22 +18,22 @@ const TYPE_SAMPLE_ROWS: usize = 50;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub enum CompletionStatus {
-    Answered,
+    Succeeded,
     /// The engine returned an error.
-    Refused,
+    Failed,
     /// The result lacks the rows of unresponsive shards.
     Partial,
     /// The statement timed out.
-    Unanswered,
+    TimedOut,
 }
 
 impl CompletionStatus {
     pub(crate) fn from_result(result: &StatementResult) -> Self {
         match result {
-            StatementResult::Done(_) => Self::Answered,
-            StatementResult::Partial(..) => Self::Partial,
-            StatementResult::Error(_) => Self::Refused,
-            StatementResult::Silent(_) | StatementResult::Pending(_) => Self::Unanswered,
+            StatementResult::Done(_) => Self::Succeeded,
+            StatementResult::Partial { .. } => Self::Partial,
+            StatementResult::Error(_) => Self::Failed,
+            StatementResult::TimedOut(_) | StatementResult::Pending(_) => Self::TimedOut,
         }
     }
 }
@@ -48,7 +48,7 @@ pub struct StatementView {
     /// A summary of the result, or the error with its position.
     pub message: String,
     /// Whether it is a read-only query that can be run again.
-    pub is_repeatable: bool,
+    pub is_rerunnable: bool,
     pub latency: Duration,
     /// Column names, each with whether the column is numeric.
     pub columns: Vec<(String, bool)>,
@@ -83,12 +83,12 @@ pub struct ShardCostView {
     pub hedged: Option<bool>,
 }
 
-fn flatten_plan(plan: &Plan, depth: usize, cost: &StatementCost, all: &mut Vec<PlanLine>) {
+fn flatten_plan(plan: &Plan, depth: usize, cost: &StatementCost, lines: &mut Vec<PlanLine>) {
     let mut child_depth = depth;
     if !plan.text.is_empty() {
         let stage_cost =
             |stage: usize| cost.stages.iter().find(|entry| entry.index as usize == stage).copied();
-        all.push(PlanLine {
+        lines.push(PlanLine {
             depth,
             rejected: JoinStrategy::ALL
                 .iter()
@@ -105,7 +105,7 @@ fn flatten_plan(plan: &Plan, depth: usize, cost: &StatementCost, all: &mut Vec<P
         });
         child_depth += 1;
     }
-    plan.children.iter().for_each(|child| flatten_plan(child, child_depth, cost, all));
+    plan.children.iter().for_each(|child| flatten_plan(child, child_depth, cost, lines));
 }
 
 impl StatementView {
@@ -114,8 +114,8 @@ impl StatementView {
         let outcome = &*completed.outcome;
         let unresponsive: &[u32] = match &outcome.result {
             StatementResult::Done(_) | StatementResult::Error(_) => &[],
-            StatementResult::Partial(_, shards)
-            | StatementResult::Silent(shards)
+            StatementResult::Partial { unresponsive: shards, .. }
+            | StatementResult::TimedOut(shards)
             | StatementResult::Pending(shards) => shards,
         };
         let message = match &outcome.result {
@@ -127,7 +127,7 @@ impl StatementView {
             let is_number = |index: usize| {
                 let mut cells =
                     reply.rows.iter().take(TYPE_SAMPLE_ROWS).filter_map(|row| row.get(index));
-                cells.all(Value::is_number)
+                cells.all(Value::is_number_or_null)
             };
             columns = reply.columns.iter().cloned().zip((0..).map(is_number)).collect();
             rows = reply.rows.len();
@@ -137,7 +137,7 @@ impl StatementView {
             flatten_plan(tree, 0, cost, &mut plan);
         }
         let slowest = cost.slowest().map(|entry| entry.index);
-        let replicas = outcome.hedged.replicas.max(1);
+        let replicas = outcome.hedge_stats.replicas.max(1);
         let name = |index: u32| {
             let nodes = (0..replicas).map(|it| format!("n{}", index + it * cost.shard_count + 1));
             nodes.collect::<Vec<_>>().join(" ")
@@ -147,14 +147,20 @@ impl StatementView {
             cost: cost.shards.iter().find(|entry| entry.index == index).copied(),
             is_slowest: slowest == Some(index),
             timed_out: unresponsive.iter().any(|node| node % cost.shard_count == index),
-            hedged: outcome.hedged.shards.iter().rev().find(|(shard, _)| *shard == index).map(|(_, won)| *won),
+            hedged: outcome
+                .hedge_stats
+                .hedges
+                .iter()
+                .rev()
+                .find(|(shard, _)| *shard == index)
+                .map(|(_, won)| *won),
         };
         Self {
             event: (completed.seq, completed.at),
             client: String::from(&*outcome.client),
             text: String::from(&*outcome.text),
             status: CompletionStatus::from_result(&outcome.result),
-            is_repeatable: completed.is_repeatable(),
+            is_rerunnable: completed.is_rerunnable(),
             message,
             latency: outcome.latency,
             columns,
@@ -192,7 +198,7 @@ impl CompletedStatement {
 
     /// Whether this is a successful read-only query, which is safe to run again.
     #[must_use]
-    pub fn is_repeatable(&self) -> bool {
+    pub fn is_rerunnable(&self) -> bool {
         let reply = self.outcome.result.reply();
         reply.is_some_and(|it| it.command_tag.starts_with("SELECT") && !it.columns.is_empty())
             && self.outcome.plan.is_some()
@@ -217,15 +223,15 @@ pub const FORCED_PLAN_CLIENT: &str = "forced";
 /// The latest execution of each distinct query, ignoring forced plans.
 #[must_use]
 pub fn latest_queries(completed: &[CompletedStatement]) -> Vec<&CompletedStatement> {
-    let mut all: Vec<&CompletedStatement> = Vec::new();
+    let mut latest: Vec<&CompletedStatement> = Vec::new();
     for query in completed
         .iter()
-        .filter(|it| it.is_repeatable() && &*it.outcome.client != FORCED_PLAN_CLIENT)
+        .filter(|it| it.is_rerunnable() && &*it.outcome.client != FORCED_PLAN_CLIENT)
     {
-        all.retain(|it| it.outcome.text != query.outcome.text);
-        all.push(query);
+        latest.retain(|it| it.outcome.text != query.outcome.text);
+        latest.push(query);
     }
-    all
+    latest
 }
 
 /// The last ALTER or index statement, and the queries that ran both before and after it.
@@ -233,10 +239,10 @@ pub fn latest_queries(completed: &[CompletedStatement]) -> Vec<&CompletedStateme
 pub fn queries_around_ddl(
     completed: &[CompletedStatement],
 ) -> Option<(&CompletedStatement, Vec<[&CompletedStatement; 2]>)> {
-    let is_ddl = |done: &str| done.starts_with("ALTER") || done.ends_with("INDEX");
-    let index = completed
-        .iter()
-        .rposition(|it| it.outcome.result.reply().is_some_and(|reply| is_ddl(&reply.command_tag)))?;
+    let is_ddl = |tag: &str| tag.starts_with("ALTER") || tag.ends_with("INDEX");
+    let index = completed.iter().rposition(|it| {
+        it.outcome.result.reply().is_some_and(|reply| is_ddl(&reply.command_tag))
+    })?;
     let (before, mut pairs) = (latest_queries(&completed[..index]), Vec::new());
     for after in latest_queries(&completed[index..]) {
         if let Some(before) = before.iter().find(|it| it.outcome.text == after.outcome.text) {

@@ -5,7 +5,7 @@
 
 use crate::Process;
 use crate::dry_run::run_on_copy;
-use crate::fact::{self, SqlClusterView};
+use crate::inspect::{self, SqlClusterView};
 use crate::message::{SqlEvent, StatementOutcome};
 use crate::metrics::CompletedStatement;
 use crate::statement_view::{self, CompletionStatus, StatementView};
@@ -83,7 +83,7 @@ pub struct SchemaChange {
 /// The current nodes, tables and open transactions of a cluster.
 #[must_use]
 pub fn cluster(session: &Session, cluster: usize) -> Option<SqlClusterView> {
-    fact::cluster_view(session.cluster_view::<Process>(cluster)?)
+    inspect::cluster_view(session.cluster_view::<Process>(cluster)?)
 }
 
 /// The recently completed statements of a cluster, oldest first.
@@ -129,11 +129,11 @@ pub fn recent_queries(session: &Session, cluster: usize) -> Vec<String> {
 /// The other read-only queries of all clusters. Empty unless `seq` is a read-only query itself.
 #[must_use]
 pub fn baselines(session: &Session, seq: u32) -> Vec<Baseline> {
-    let Some(selected) = find(session, seq).filter(|it| it.is_repeatable()) else {
+    let Some(selected) = find(session, seq).filter(|it| it.is_rerunnable()) else {
         return Vec::new();
     };
     let baselines = session.views::<Process>().flat_map(|view| {
-        let others = completed(view).iter().filter(|it| it.seq != seq && it.is_repeatable());
+        let others = completed(view).iter().filter(|it| it.seq != seq && it.is_rerunnable());
         others.map(move |other| Baseline {
             seq: other.seq,
             at: other.at,

@@ -46,7 +46,11 @@ pub fn expected(
                 CompactionStyle::Tiered => (ONE * 2, ONE * (2 + levels_below_l0)),
             };
             // Bloom filters skip nearly all runs that lack the key.
-            let read = if lsm.filter > 0 { (0, ONE * 11 / 10) } else { (0, ONE * runs as i64) };
+            let read = if lsm.bloom_bits_per_key > 0 {
+                (0, ONE * 11 / 10)
+            } else {
+                (0, ONE * runs as i64)
+            };
             let space = match lsm.compaction {
                 CompactionStyle::Levelled => (ONE, ONE + ONE / fanout),
                 CompactionStyle::Tiered => (ONE, ONE * fanout),
@@ -54,7 +58,8 @@ pub fn expected(
             ExpectedAmplification { write, read, space }
         }
         (EngineConfig::Btree(btree), DiskEngine::Btree(tree)) => {
-            let entries_per_page = fraction_millionths(u64::from(btree.page), entry_bytes.max(1));
+            let entries_per_page =
+                fraction_millionths(u64::from(btree.page_bytes), entry_bytes.max(1));
             let height = ONE * i64::from(tree.height() + 1);
             let inverse_fill = fraction_millionths(100, 69);
             ExpectedAmplification {

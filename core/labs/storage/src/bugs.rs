@@ -7,17 +7,17 @@ pub enum Bug {
     /// Acknowledges a write before its WAL record is durable.
     AckBeforeSync,
     /// Omits tombstones from Bloom filters.
-    BlindFilter,
+    FilterOmitsTombstones,
     /// Drops tombstones while deeper levels still hold older values.
-    EarlyDrop,
+    EarlyTombstoneDrop,
     /// Adds a table to the manifest before writing it.
     EarlyManifest,
     /// Overwrites pages in place without a double-write journal.
     NoJournal,
     /// Truncates the WAL before its contents are durable elsewhere.
-    EarlyCut,
+    EarlyWalTruncation,
     /// Collects versions that an open snapshot still needs.
-    EarlyCollect,
+    GcIgnoresSnapshots,
 }
 
 /// Each bug with its scenario keyword and description.
@@ -28,28 +28,32 @@ pub const BUGS: &[(Bug, &str, &str)] = &[
         "a write is acknowledged before its WAL record is durable",
     ),
     (
-        Bug::BlindFilter,
+        Bug::FilterOmitsTombstones,
         "bloom-omits-tombstones",
         "Bloom filters omit tombstones, so reads can return deleted values",
     ),
     (
-        Bug::EarlyDrop,
+        Bug::EarlyTombstoneDrop,
         "drop-tombstones",
         "compaction drops tombstones while deeper levels still hold older values",
     ),
-    (Bug::EarlyManifest, "early-manifest", "the manifest references an SSTable before it is written"),
+    (
+        Bug::EarlyManifest,
+        "early-manifest",
+        "the manifest references an SSTable before it is written",
+    ),
     (
         Bug::NoJournal,
         "no-journal",
         "a B-tree overwrites pages without a doublewrite journal, so a crash can tear them",
     ),
     (
-        Bug::EarlyCut,
+        Bug::EarlyWalTruncation,
         "early-wal-truncation",
         "the WAL is truncated before its data is flushed or checkpointed",
     ),
     (
-        Bug::EarlyCollect,
+        Bug::GcIgnoresSnapshots,
         "ignore-snapshots",
         "garbage collection removes versions that an open snapshot still needs",
     ),
@@ -60,11 +64,11 @@ pub fn engine_flags(bugs: &[Bug]) -> StorageBugs {
     let has = |bug| bugs.contains(&bug);
     StorageBugs {
         early_ack: has(Bug::AckBeforeSync),
-        filter_omits_tombstones: has(Bug::BlindFilter),
-        early_tombstone_drop: has(Bug::EarlyDrop),
+        filter_omits_tombstones: has(Bug::FilterOmitsTombstones),
+        early_tombstone_drop: has(Bug::EarlyTombstoneDrop),
         early_manifest: has(Bug::EarlyManifest),
         no_journal: has(Bug::NoJournal),
-        early_wal_truncation: has(Bug::EarlyCut),
-        early_gc: has(Bug::EarlyCollect),
+        early_wal_truncation: has(Bug::EarlyWalTruncation),
+        early_gc: has(Bug::GcIgnoresSnapshots),
     }
 }

@@ -85,11 +85,9 @@ impl Setup for Spec {
             ReferenceSection::new("Storage engine types", spec::KINDS, |(keyword, _)| {
                 format!("engine a: {keyword}, 10000 keys, reads 50%")
             }),
-            ReferenceSection::new(
-                "LSM compaction styles",
-                spec::COMPACTIONS,
-                |(keyword, _)| format!("engine a: lsm {keyword}, 10000 keys, reads 50%"),
-            ),
+            ReferenceSection::new("LSM compaction styles", spec::COMPACTIONS, |(keyword, _)| {
+                format!("engine a: lsm {keyword}, 10000 keys, reads 50%")
+            }),
         ])
     }
 

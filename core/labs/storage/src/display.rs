@@ -18,8 +18,8 @@ pub fn message(message: &Message, _: &NodeTable) -> String {
 pub fn timer(timer: Timer) -> &'static str {
     match timer {
         Timer::Recovered => "recovery completed",
-        Timer::NextOp(_) => "a worker starts its next operation",
-        Timer::ReadCompleted(_) => "disk read completed",
+        Timer::NextOp { .. } => "a worker starts its next operation",
+        Timer::ReadCompleted { .. } => "disk read completed",
         Timer::WriteCompleted => "disk write completed",
     }
 }
@@ -36,7 +36,7 @@ fn bytes(count: u64) -> String {
 fn operation(operation: &CompletedStorageOp) -> (&'static str, String) {
     let CompletedStorageOp { worker, key, latency, response, .. } = operation;
     let (kind, action) = match response {
-        StorageResponse::Written(entry) if entry.len.is_none() => {
+        StorageResponse::Written(entry) if entry.value_len.is_none() => {
             ("deleted", format!("deletes key {key}"))
         }
         StorageResponse::Written(_) => ("written", format!("writes key {key}")),
@@ -56,19 +56,20 @@ fn background(background: BackgroundEvent) -> (&'static str, String) {
     match background {
         BackgroundEvent::Stalled => ("stalled", String::from("stalls writes")),
         BackgroundEvent::Resumed => ("resumed", String::from("resumes writes")),
-        BackgroundEvent::Flushed(size) => {
+        BackgroundEvent::Flushed { bytes: size } => {
             ("flushed", format!("flushed a memtable of {}", bytes(size)))
         }
-        BackgroundEvent::CompactionStarted(from, size) => {
-            ("compacts", format!("starts compacting {} from level {from} into level {}", bytes(size), from + 1))
-        }
-        BackgroundEvent::Compacted(from, size) => {
+        BackgroundEvent::CompactionStarted { source_level: from, input_bytes: size } => (
+            "compacts",
+            format!("starts compacting {} from level {from} into level {}", bytes(size), from + 1),
+        ),
+        BackgroundEvent::Compacted { source_level: from, output_bytes: size } => {
             ("merged", format!("compacted {} into level {}", bytes(size), from + 1))
         }
-        BackgroundEvent::CheckpointStarted(pages) => {
+        BackgroundEvent::CheckpointStarted { pages } => {
             ("checkpoint", format!("begins a checkpoint of {}", pluralize(pages, "dirty page")))
         }
-        BackgroundEvent::Checkpointed(pages) => {
+        BackgroundEvent::Checkpointed { pages } => {
             ("checkpointed", format!("checkpointed {}", pluralize(pages, "dirty page")))
         }
     }
@@ -78,8 +79,9 @@ fn background(background: BackgroundEvent) -> (&'static str, String) {
 pub fn event(event: &EngineEvent, _: &NodeTable) -> EventDescription {
     match event {
         EngineEvent::Opened(opened) if opened.is_restart => {
-            let (read, found) = (bytes(opened.bytes_read), pluralize(opened.entries.len(), "key"));
-            let text = format!("recovered {found} after reading {read}");
+            let (bytes_read, keys) =
+                (bytes(opened.bytes_read), pluralize(opened.entries.len(), "key"));
+            let text = format!("recovered {keys} after reading {bytes_read}");
             EventDescription::new(TimelineLane::Protocol, "opened", text)
         }
         EngineEvent::Opened(_) => EventDescription::new(
@@ -97,12 +99,12 @@ pub fn event(event: &EngineEvent, _: &NodeTable) -> EventDescription {
             "snapshot",
             String::from("the reader releases its snapshot"),
         ),
-        EngineEvent::Completed(it) => {
-            let (kind, text) = operation(it);
+        EngineEvent::Completed(completed) => {
+            let (kind, text) = operation(completed);
             EventDescription::new(TimelineLane::Operation, kind, text)
         }
-        EngineEvent::Background(it, _) => {
-            let (kind, text) = background(*it);
+        EngineEvent::Background { event, .. } => {
+            let (kind, text) = background(*event);
             EventDescription::new(TimelineLane::Protocol, kind, text)
         }
     }
@@ -112,16 +114,19 @@ pub fn event(event: &EngineEvent, _: &NodeTable) -> EventDescription {
 #[must_use]
 pub fn trigger(event: &EngineEvent, node: NodeId) -> Option<(&'static str, NodeId)> {
     let keyword = match event {
-        EngineEvent::Background(BackgroundEvent::Stalled, _) => "stalled",
-        EngineEvent::Background(BackgroundEvent::Flushed(_), _) => "flushed",
-        EngineEvent::Background(BackgroundEvent::Compacted(..), _) => "merged",
-        EngineEvent::Background(BackgroundEvent::Checkpointed(_), _) => "checkpointed",
-        EngineEvent::Background(
-            BackgroundEvent::Resumed
-            | BackgroundEvent::CompactionStarted(..)
-            | BackgroundEvent::CheckpointStarted(_),
-            _,
-        )
+        EngineEvent::Background { event: BackgroundEvent::Stalled, .. } => "stalled",
+        EngineEvent::Background { event: BackgroundEvent::Flushed { .. }, .. } => "flushed",
+        EngineEvent::Background { event: BackgroundEvent::Compacted { .. }, .. } => "merged",
+        EngineEvent::Background { event: BackgroundEvent::Checkpointed { .. }, .. } => {
+            "checkpointed"
+        }
+        EngineEvent::Background {
+            event:
+                BackgroundEvent::Resumed
+                | BackgroundEvent::CompactionStarted { .. }
+                | BackgroundEvent::CheckpointStarted { .. },
+            ..
+        }
         | EngineEvent::Opened(_)
         | EngineEvent::Snapshot(_)
         | EngineEvent::Completed(_) => return None,
@@ -133,10 +138,9 @@ pub fn trigger(event: &EngineEvent, node: NodeId) -> Option<(&'static str, NodeI
 pub fn marker(event: &EngineEvent) -> TimelineMarker {
     match event {
         EngineEvent::Opened(opened) if opened.is_restart => TimelineMarker::WithNode,
-        EngineEvent::Background(BackgroundEvent::Stalled, _) | EngineEvent::Snapshot(_) => {
-            TimelineMarker::WithNode
-        }
-        EngineEvent::Opened(_) | EngineEvent::Completed(_) | EngineEvent::Background(..) => {
+        EngineEvent::Background { event: BackgroundEvent::Stalled, .. }
+        | EngineEvent::Snapshot(_) => TimelineMarker::WithNode,
+        EngineEvent::Opened(_) | EngineEvent::Completed(_) | EngineEvent::Background { .. } => {
             TimelineMarker::Hidden
         }
     }

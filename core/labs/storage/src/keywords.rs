@@ -10,10 +10,7 @@ pub const EXAMPLES: &[KeywordDoc] =
 
 pub const OPTIONS: &[KeywordDoc] = &[
     ("memtable", "LSM memtable size that triggers a flush: memtable 64kB"),
-    (
-        "fanout",
-        "size ratio between LSM levels (levelled) or runs per level (tiered): fanout 4",
-    ),
+    ("fanout", "size ratio between LSM levels (levelled) or runs per level (tiered): fanout 4"),
     ("filter", "Bloom filter bits per key: filter 10"),
     ("page", "B-tree page size: page 4kB"),
     ("log", "WAL size that triggers a B-tree checkpoint: log 1MB"),
@@ -52,7 +49,10 @@ pub const METRICS: &[KeywordDoc] = &[
     ("compaction-debt", "bytes by which LSM levels exceed their target sizes"),
     ("retained-versions", "number of stored MVCC versions"),
     ("lost-writes", "acknowledged writes missing after crash recovery"),
-    ("wrong-reads", "reads that missed a previously acknowledged write or deviated from their snapshot"),
+    (
+        "wrong-reads",
+        "reads that missed a previously acknowledged write or deviated from their snapshot",
+    ),
 ];
 
 pub const DURATION_METRICS: &[&str] = &["stalled-time", "write-p99", "slowest-write"];
@@ -62,12 +62,12 @@ pub const CLIENT_METRICS: &[&str] = &["throughput", "latency", "p50", "p99", "re
 
 pub const CRASH_SAFE: &str = "crash-safe";
 
-pub const RIGHT_READS: &str = "correct-reads";
+pub const CORRECT_READS: &str = "correct-reads";
 
 pub const INVARIANTS: &[KeywordDoc] = &[
     (CRASH_SAFE, "acknowledged writes survive a crash"),
     (
-        RIGHT_READS,
+        CORRECT_READS,
         "a read returns the last write acknowledged before it began, or a newer one; snapshot \
          reads are repeatable",
     ),

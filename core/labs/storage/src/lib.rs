@@ -14,7 +14,7 @@ pub mod amplification;
 pub mod bugs;
 pub mod build;
 pub mod display;
-pub mod fact;
+pub mod inspect;
 pub mod invariants;
 pub mod keywords;
 pub mod machine;
@@ -46,8 +46,8 @@ impl Lab for Process {
     const INFO: &LabInfo = &build::INFO;
     const BUGS: &[(bugs::Bug, &str, &str)] = bugs::BUGS;
     const FORMAT: Formatters<Self> = Formatters {
-        state: fact::state_fields,
-        disk: fact::describe_disk,
+        state: inspect::state_fields,
+        disk: inspect::describe_disk,
         message: display::message,
         message_kind: Message::kind,
         message_class: Message::class,

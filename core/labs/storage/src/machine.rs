@@ -10,7 +10,7 @@ use shardlab_base::machine::{Context, Input, Machine};
 use shardlab_base::{Duration, Rng, Time};
 use shardlab_runtime::client::workload::KeyGenerator;
 use shardlab_runtime::client::{NodeEvent, Reply};
-use shardlab_storage::disk::engine::contents;
+use shardlab_storage::disk::engine::recoverable_entries;
 use shardlab_storage::disk::files::{BlockRead, FileChange, Files, count_seeks};
 use shardlab_storage::disk::{DiskEngine, EngineConfig, EngineOutput, StorageBugs, StorageOp};
 use shardlab_storage::mvcc::{Mvcc, Timestamp};
@@ -107,7 +107,7 @@ impl Process {
         let EngineWorkload { snapshot, keys, scan_length, .. } = self.config.workload;
         let (Some(mvcc), Some((from, until))) = (&mut self.mvcc, snapshot) else { return };
         if ctx.now < from {
-            ctx.set_timer(Timer::NextOp(worker), from.since(ctx.now));
+            ctx.set_timer(Timer::NextOp { worker }, from.since(ctx.now));
         } else if ctx.now < until {
             if self.snapshot.is_none() {
                 self.snapshot = Some(mvcc.snapshot());
@@ -115,7 +115,7 @@ impl Process {
             }
             self.submit(
                 worker,
-                StorageOp::Scan(ctx.rng.below(keys.into()), scan_length),
+                StorageOp::Scan { start: ctx.rng.below(keys.into()), limit: scan_length },
                 self.snapshot,
                 ctx,
             );
@@ -142,19 +142,19 @@ impl Process {
     /// Turns engine output into effects. The write goes last, because later effects wait for it.
     fn apply_output(&mut self, out: EngineOutput, ctx: Ctx<'_, '_>) {
         let EngineOutput { changes, reads, responses, events } = out;
-        let debt = match &self.engine {
+        let compaction_debt = match &self.engine {
             DiskEngine::Lsm(lsm) => lsm.levels().compaction_debt(lsm.config()),
             DiskEngine::Btree(_) => 0,
         };
         for event in events {
-            ctx.trace(EngineEvent::Background(event, debt));
+            ctx.trace(EngineEvent::Background { event, compaction_debt });
         }
         for (worker, response, cost) in responses {
             let in_flight = self.workers.get_mut(worker as usize).and_then(Option::take);
             let Some((op, started_at)) = in_flight else { continue };
             let bytes_written = core::mem::take(&mut self.unreported_bytes_written);
             let bytes_read = core::mem::take(&mut self.unreported_bytes_read);
-            let (latency, files) = (ctx.now.since(started_at), self.files.bytes());
+            let (latency, file_bytes) = (ctx.now.since(started_at), self.files.bytes());
             let EngineWorkload { workers, scan_length, .. } = self.config.workload;
             let versions = MvccInfo {
                 version_count: self.mvcc().map(Mvcc::versions),
@@ -168,14 +168,14 @@ impl Process {
                 cost,
                 bytes_written,
                 bytes_read,
-                file_bytes: files,
+                file_bytes: file_bytes,
                 mvcc: versions,
             };
             ctx.trace(EngineEvent::Completed(Rc::new(completed)));
-            ctx.set_timer(Timer::NextOp(worker), self.config.workload.think_time);
+            ctx.set_timer(Timer::NextOp { worker }, self.config.workload.think_time);
         }
         for read in reads {
-            ctx.read_disk(Timer::ReadCompleted(read.id), read.bytes);
+            ctx.read_disk(Timer::ReadCompleted { read_id: read.id }, read.bytes);
             self.unreported_bytes_read += read.bytes;
             self.pending_reads.push(read);
         }
@@ -221,7 +221,7 @@ impl Machine for Process {
     fn boot(config: &Rc<EngineNodeConfig>, disk: &EngineDisk, ctx: &mut Context<'_, Self>) -> Self {
         let (engine, mut bytes_read) = DiskEngine::open(config.engine, config.bugs, &disk.files);
         let mut entries =
-            if disk.has_run { contents(config.engine, &disk.files) } else { Vec::new() };
+            if disk.has_run { recoverable_entries(config.engine, &disk.files) } else { Vec::new() };
         let mvcc = config.workload.mvcc.then(|| {
             // MVCC recovery scans everything to find the last timestamp and obsolete versions.
             let (mvcc, newest) = Mvcc::open(&entries, config.bugs);
@@ -262,14 +262,14 @@ impl Machine for Process {
         match input {
             Input::Timer(Timer::Recovered) => {
                 for worker in 0..self.workers.len() as u32 {
-                    let after = Duration(ctx.rng.below(START_JITTER_MICROS));
-                    ctx.set_timer(Timer::NextOp(worker), after);
+                    let delay = Duration(ctx.rng.below(START_JITTER_MICROS));
+                    ctx.set_timer(Timer::NextOp { worker }, delay);
                 }
             }
-            Input::Timer(Timer::NextOp(worker)) => self.start_next_op(worker, ctx),
-            Input::Timer(Timer::ReadCompleted(id)) => {
-                let at = self.pending_reads.iter().position(|read| read.id == id);
-                if let Some(read) = at.map(|at| self.pending_reads.swap_remove(at)) {
+            Input::Timer(Timer::NextOp { worker }) => self.start_next_op(worker, ctx),
+            Input::Timer(Timer::ReadCompleted { read_id: id }) => {
+                let index = self.pending_reads.iter().position(|read| read.id == id);
+                if let Some(read) = index.map(|index| self.pending_reads.swap_remove(index)) {
                     let (blocks, mut out) = (self.files.read(&read), EngineOutput::default());
                     match &mut self.mvcc {
                         Some(mvcc) => out = mvcc.on_read_complete(&mut self.engine, id, &blocks),

@@ -42,24 +42,31 @@ impl Hash for Request {
 pub enum Timer {
     /// The startup reads have finished.
     Recovered,
-    NextOp(u32),
-    ReadCompleted(u32),
+    NextOp {
+        worker: u32,
+    },
+    ReadCompleted {
+        read_id: u32,
+    },
     WriteCompleted,
 }
 
-tagged!(Timer { 0 Recovered, 1 NextOp(a), 2 ReadCompleted(a), 3 WriteCompleted });
+tagged!(Timer { 0 Recovered, 1 NextOp { worker }, 2 ReadCompleted { read_id }, 3 WriteCompleted });
 
 #[derive(Clone, Debug)]
 pub enum EngineEvent {
     Opened(Rc<RecoveryReport>),
     Completed(Rc<CompletedStorageOp>),
     /// Background work, with the compaction debt in bytes.
-    Background(BackgroundEvent, u64),
+    Background {
+        event: BackgroundEvent,
+        compaction_debt: u64,
+    },
     /// A snapshot was opened at this timestamp, or released (`None`).
     Snapshot(Option<Timestamp>),
 }
 
-tagged!(EngineEvent { 0 Opened(a), 1 Completed(a), 2 Background(a, b), 3 Snapshot(a) });
+tagged!(EngineEvent { 0 Opened(payload), 1 Completed(payload), 2 Background { event, compaction_debt }, 3 Snapshot(payload) });
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct RecoveryReport {

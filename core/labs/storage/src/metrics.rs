@@ -59,7 +59,7 @@ impl Violations {
 }
 
 impl EngineMetrics {
-    fn completed(
+    fn record_op(
         &mut self,
         at: Time,
         seq: u32,
@@ -100,16 +100,20 @@ impl EngineMetrics {
     }
 
     fn metric(&self, name: &str, now: Time) -> Option<Number> {
-        let ratio =
-            |numerator: u64, denominator: u64| (denominator > 0).then(|| Number::ratio(fraction_millionths(numerator, denominator)));
-        let time = |span: Duration, of: &Histogram| (of.total() > 0).then(|| Number::time(span.0));
+        let ratio = |numerator: u64, denominator: u64| {
+            (denominator > 0).then(|| Number::ratio(fraction_millionths(numerator, denominator)))
+        };
+        let time = |latency: Duration, samples: &Histogram| {
+            (samples.total() > 0).then(|| Number::time(latency.0))
+        };
         match name {
             "write-amplification" => ratio(self.disk_bytes_written, self.user_bytes),
             "read-amplification" => ratio(self.point_read_blocks, self.point_reads),
             "space-amplification" => ratio(self.file_bytes, self.model.live_bytes),
             "cache-hits" => {
-                let (accesses, hits) = (self.block_accesses, self.block_accesses - self.cache_misses);
-                (accesses > 0).then(|| Number::share(fraction_millionths(hits, accesses)))
+                let (accesses, hits) =
+                    (self.block_accesses, self.block_accesses - self.cache_misses);
+                (accesses > 0).then(|| Number::fraction(fraction_millionths(hits, accesses)))
             }
             "stalls" => Some(Number::count(self.stalls)),
             "stalled-time" => Some(Number::time(self.stall_time(now).0)),
@@ -121,9 +125,9 @@ impl EngineMetrics {
             "lost-writes" => Some(Number::count(self.lost_writes.count)),
             "wrong-reads" => Some(Number::count(self.wrong_reads.count)),
             "throughput" => {
-                let done = u128::from(self.latency.total());
+                let completed_ops = u128::from(self.latency.total());
                 // Converts operations per microsecond to millionths of an operation per second.
-                Some(Number::rate(done * 1_000_000_000_000 / u128::from(now.0.max(1))))
+                Some(Number::rate(completed_ops * 1_000_000_000_000 / u128::from(now.0.max(1))))
             }
             "latency" => time(self.latency.mean(), &self.latency),
             "p50" => time(self.latency.quantile(500), &self.latency),
@@ -151,11 +155,11 @@ impl MetricsCollector for EngineMetrics {
                 let lost = self.model.check_recovery(at, recovery);
                 self.lost_writes.record(lost, seq);
             }
-            EngineEvent::Completed(completed) => self.completed(at, seq, completed, common),
-            EngineEvent::Snapshot(at) => self.model.set_snapshot(at.is_some()),
-            EngineEvent::Background(work, debt) => {
+            EngineEvent::Completed(completed) => self.record_op(at, seq, completed, common),
+            EngineEvent::Snapshot(snapshot_ts) => self.model.set_snapshot(snapshot_ts.is_some()),
+            EngineEvent::Background { event: background, compaction_debt: debt } => {
                 self.compaction_debt = *debt;
-                match work {
+                match background {
                     BackgroundEvent::Stalled => {
                         self.stalls += 1;
                         self.stalled_since = Some(at);
@@ -164,11 +168,11 @@ impl MetricsCollector for EngineMetrics {
                         self.past_stall_time = self.stall_time(at);
                         self.stalled_since = None;
                     }
-                    BackgroundEvent::Flushed(_)
-                    | BackgroundEvent::CompactionStarted(..)
-                    | BackgroundEvent::Compacted(..)
-                    | BackgroundEvent::CheckpointStarted(_)
-                    | BackgroundEvent::Checkpointed(_) => {}
+                    BackgroundEvent::Flushed { .. }
+                    | BackgroundEvent::CompactionStarted { .. }
+                    | BackgroundEvent::Compacted { .. }
+                    | BackgroundEvent::CheckpointStarted { .. }
+                    | BackgroundEvent::Checkpointed { .. } => {}
                 }
             }
         }
@@ -180,8 +184,8 @@ impl MetricsCollector for EngineMetrics {
         clusters: &(impl Iterator<Item = &'m Self> + Clone),
         now: Time,
     ) -> Option<Number> {
-        let all = clusters.clone().filter_map(|metrics| metrics.metric(name, now));
-        all.reduce(
+        let values = clusters.clone().filter_map(|metrics| metrics.metric(name, now));
+        values.reduce(
             |largest, other| if other.millionths > largest.millionths { other } else { largest },
         )
     }
@@ -189,7 +193,9 @@ impl MetricsCollector for EngineMetrics {
     fn attempt_outcome(event: &EngineEvent) -> Option<AttemptOutcome> {
         match event {
             EngineEvent::Completed(completed) => Some(AttemptOutcome::Succeeded(completed.latency)),
-            EngineEvent::Opened(_) | EngineEvent::Background(..) | EngineEvent::Snapshot(_) => None,
+            EngineEvent::Opened(_) | EngineEvent::Background { .. } | EngineEvent::Snapshot(_) => {
+                None
+            }
         }
     }
 

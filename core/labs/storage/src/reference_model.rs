@@ -23,15 +23,15 @@ impl AckedWrites {
 
     /// Whether a read that began at `started_at` may return `found`.
     fn allows(&self, started_at: Time, found: Option<Entry>) -> bool {
-        let Some(floor) = self.acked_as_of(started_at) else { return true };
+        let Some(oldest_allowed) = self.acked_as_of(started_at) else { return true };
         match found {
-            Some(found) => found.seq >= floor.seq,
+            Some(found) => found.seq >= oldest_allowed.seq,
             None => {
-                floor.len.is_none()
+                oldest_allowed.value_len.is_none()
                     || [Some(self.last), self.previous]
                         .into_iter()
                         .flatten()
-                        .any(|it| it.1.len.is_none())
+                        .any(|it| it.1.value_len.is_none())
             }
         }
     }
@@ -46,7 +46,7 @@ pub struct ReferenceModel {
 }
 
 fn live_bytes(entry: &Entry) -> u64 {
-    entry.len.map_or(0, |_| entry.bytes())
+    entry.value_len.map_or(0, |_| entry.bytes())
 }
 
 impl ReferenceModel {
@@ -67,7 +67,7 @@ impl ReferenceModel {
             (completed.mvcc.snapshot_scan_limit, &completed.response)
         {
             let all = self.snapshot.scan((Bound::Included(&completed.key), Bound::Unbounded));
-            let present = all.map(|(_, acked)| &acked.last.1).filter(|it| it.len.is_some());
+            let present = all.map(|(_, acked)| &acked.last.1).filter(|it| it.value_len.is_some());
             return present.take(count as usize).eq(found);
         }
         // An MVCC version becomes visible on acknowledgment, which may come later within the
@@ -107,9 +107,10 @@ impl ReferenceModel {
             let survived = match present {
                 // A WAL that is not yet truncated may hold an older tombstone of a deleted key.
                 Some(present) => {
-                    present.seq >= expected.seq || (present.len, expected.len) == (None, None)
+                    present.seq >= expected.seq
+                        || (present.value_len, expected.value_len) == (None, None)
                 }
-                None => expected.len.is_none(),
+                None => expected.value_len.is_none(),
             };
             lost += u64::from(!survived);
         }

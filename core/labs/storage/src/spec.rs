@@ -15,10 +15,7 @@ pub const KINDS: &[KeywordDoc] = &[
 ];
 
 pub const COMPACTIONS: &[KeywordDoc] = &[
-    (
-        "levelled",
-        "one sorted run per level; lower read amplification, higher write amplification",
-    ),
+    ("levelled", "one sorted run per level; lower read amplification, higher write amplification"),
     (
         "tiered",
         "several sorted runs per level; lower write amplification, higher read amplification",
@@ -33,15 +30,15 @@ pub struct Spec {
 
 const DEFAULT_LSM: lsm::LsmConfig = lsm::LsmConfig {
     compaction: CompactionStyle::Levelled,
-    memtable: 64_000,
+    memtable_bytes: 64_000,
     fanout: 4,
-    filter: 10,
-    block: 4_000,
-    cache: 256_000,
+    bloom_bits_per_key: 10,
+    block_bytes: 4_000,
+    cache_bytes: 256_000,
 };
 
 const DEFAULT_BTREE: btree::BtreeConfig =
-    btree::BtreeConfig { page: 4_000, cache: 256_000, log: 1_000_000 };
+    btree::BtreeConfig { page_bytes: 4_000, cache_bytes: 256_000, max_wal_bytes: 1_000_000 };
 
 const MAX_SIZE_BYTES: u64 = 1_000_000_000;
 
@@ -93,17 +90,17 @@ impl Spec {
         };
         match (&mut self.engine, keyword) {
             (EngineConfig::Lsm(lsm), "memtable") => {
-                lsm.memtable = size("a memtable size", 1_000)?;
+                lsm.memtable_bytes = size("a memtable size", 1_000)?;
             }
-            (EngineConfig::Lsm(lsm), "cache") => lsm.cache = size("a cache size", 0)?,
-            (EngineConfig::Btree(tree), "cache") => tree.cache = size("a cache size", 0)?,
-            (EngineConfig::Btree(tree), "log") => tree.log = size("a WAL size", 1_000)?,
+            (EngineConfig::Lsm(lsm), "cache") => lsm.cache_bytes = size("a cache size", 0)?,
+            (EngineConfig::Btree(tree), "cache") => tree.cache_bytes = size("a cache size", 0)?,
+            (EngineConfig::Btree(tree), "log") => tree.max_wal_bytes = size("a WAL size", 1_000)?,
             (EngineConfig::Btree(tree), "page") => {
                 let page = size("a page size", 256)?;
                 if page > 64_000 {
                     return reader.expected("a page size of at most `64kB`");
                 }
-                tree.page = page as u32;
+                tree.page_bytes = page as u32;
             }
             (EngineConfig::Lsm(lsm), "fanout") => {
                 reader.next_token();
@@ -111,7 +108,8 @@ impl Spec {
             }
             (EngineConfig::Lsm(lsm), "filter") => {
                 reader.next_token();
-                lsm.filter = reader.count("a number of Bloom filter bits per key", 0, 32)? as u32;
+                lsm.bloom_bits_per_key =
+                    reader.count("a number of Bloom filter bits per key", 0, 32)? as u32;
             }
             _ => {
                 let keyword = reader.next_token().map_or("", |token| token.raw);

@@ -1,11 +1,11 @@
 //! Owned, serializable data for the lab's UI.
 
 use crate::Process;
-use crate::fact::{self, EngineView};
+use crate::inspect::{self, EngineView};
 use shardlab_runtime::session::Session;
 
 /// The current structure and amplification of a storage engine.
 #[must_use]
 pub fn engine(session: &Session, cluster: usize) -> Option<EngineView> {
-    fact::engine(session.cluster_view::<Process>(cluster)?)
+    inspect::engine(session.cluster_view::<Process>(cluster)?)
 }

@@ -2,7 +2,7 @@
 
 use alloc::string::String;
 use shardlab_base::text::quantity::{Quantity, Unit};
-use shardlab_base::text::reader::{ParseResult, Reader, range};
+use shardlab_base::text::reader::{ParseResult, Reader, parse_range};
 use shardlab_base::{Duration, Rng, Time};
 use shardlab_runtime::client::OpKind;
 use shardlab_runtime::client::workload::{KeyDistribution, KeyGenerator};
@@ -23,9 +23,9 @@ pub struct EngineWorkload {
     pub keys: u32,
     pub value_bytes: u32,
     /// The operation mix, in parts per million. The remaining operations are puts.
-    pub reads: u32,
-    pub scans: u32,
-    pub deletes: u32,
+    pub reads_ppm: u32,
+    pub scans_ppm: u32,
+    pub deletes_ppm: u32,
     pub scan_length: u32,
     pub distribution: KeyDistribution,
     pub think_time: Duration,
@@ -42,9 +42,9 @@ impl Default for EngineWorkload {
             workers: 8,
             keys: 10_000,
             value_bytes: 100,
-            reads: 0,
-            scans: 0,
-            deletes: 0,
+            reads_ppm: 0,
+            scans_ppm: 0,
+            deletes_ppm: 0,
             scan_length: 20,
             distribution: KeyDistribution::Uniform,
             think_time: Duration::micros(100),
@@ -76,18 +76,17 @@ impl EngineWorkload {
         match keyword {
             "value" => {
                 reader.next_token();
-                self.value_bytes =
-                    reader.bytes("a value size", MAX_VALUE_BYTES)? as u32;
+                self.value_bytes = reader.bytes("a value size", MAX_VALUE_BYTES)? as u32;
             }
             "reads" | "scans" | "deletes" => {
                 reader.next_token();
-                let share = reader.fraction("a percentage of operations")?;
+                let fraction_ppm = reader.fraction("a percentage of operations")?;
                 match keyword {
-                    "reads" => self.reads = share,
-                    "scans" => self.scans = share,
-                    _ => self.deletes = share,
+                    "reads" => self.reads_ppm = fraction_ppm,
+                    "scans" => self.scans_ppm = fraction_ppm,
+                    _ => self.deletes_ppm = fraction_ppm,
                 }
-                if self.reads + self.scans + self.deletes > 1_000_000 {
+                if self.reads_ppm + self.scans_ppm + self.deletes_ppm > 1_000_000 {
                     let message = "`reads`, `scans` and `deletes` add up to more than 100%";
                     return reader.fail(String::from(message));
                 }
@@ -97,7 +96,8 @@ impl EngineWorkload {
             }
             "zipf" => {
                 reader.next_token();
-                let exponent = reader.amount("a Zipf exponent such as `0.99`", Unit::Plain)? / 1_000;
+                let exponent =
+                    reader.amount("a Zipf exponent such as `0.99`", Unit::Unitless)? / 1_000;
                 if exponent > MAX_ZIPF_EXPONENT {
                     return reader.expected("a Zipf exponent of at most 5");
                 }
@@ -121,8 +121,7 @@ impl EngineWorkload {
             }
             "think" => {
                 reader.next_token();
-                self.think_time =
-                    reader.duration("a think time")?;
+                self.think_time = reader.duration("a think time")?;
                 if self.think_time < MIN_THINK_TIME {
                     return reader.expected("a think time of at least `10us`");
                 }
@@ -133,11 +132,11 @@ impl EngineWorkload {
     }
 
     fn parse_snapshot(&mut self, reader: &mut Reader<'_, '_>) -> ParseResult<()> {
-        let keyword = reader.word("a time interval such as `1s..3s`")?;
-        let time = |it: Quantity| {
-            u64::try_from(it.millionths).ok().filter(|_| it.unit == Unit::Time).map(Time)
+        let text = reader.word("a time interval such as `1s..3s`")?;
+        let time = |bound: Quantity| {
+            u64::try_from(bound.millionths).ok().filter(|_| bound.unit == Unit::Time).map(Time)
         };
-        let interval = range(keyword).and_then(|(from, until)| time(from).zip(time(until)));
+        let interval = parse_range(text).and_then(|(from, until)| time(from).zip(time(until)));
         (self.mvcc, self.snapshot) = (true, interval.filter(|(from, until)| from < until));
         match self.snapshot {
             Some(_) => Ok(()),
@@ -147,16 +146,19 @@ impl EngineWorkload {
 
     fn parse_ycsb(&mut self, reader: &mut Reader<'_, '_>) -> ParseResult<()> {
         let keyword = reader.word("a YCSB workload from `a` to `f`")?;
-        (self.reads, self.scans) = match keyword {
+        (self.reads_ppm, self.scans_ppm) = match keyword {
             "a" | "f" => (500_000, 0),
             "b" | "d" => (950_000, 0),
             "c" => (1_000_000, 0),
             "e" => (0, 950_000),
             _ => return reader.fail_not_one_of(keyword, &["a", "b", "c", "d", "e", "f"]),
         };
-        self.distribution =
-            if keyword == "d" { KeyDistribution::Latest(YCSB_ZIPF_EXPONENT) } else { KeyDistribution::Zipf(YCSB_ZIPF_EXPONENT) };
-        (self.deletes, self.scan_length, self.ycsb) = (0, 100, keyword.bytes().next());
+        self.distribution = if keyword == "d" {
+            KeyDistribution::Latest(YCSB_ZIPF_EXPONENT)
+        } else {
+            KeyDistribution::Zipf(YCSB_ZIPF_EXPONENT)
+        };
+        (self.deletes_ppm, self.scan_length, self.ycsb) = (0, 100, keyword.bytes().next());
         Ok(())
     }
 
@@ -170,17 +172,18 @@ impl EngineWorkload {
         rng: &mut Rng,
     ) -> (StorageOp, Option<StorageOp>) {
         if self.ycsb.is_some() && op_index < u64::from(self.keys) {
-            return (StorageOp::Put(op_index as Key, self.value_bytes), None);
+            return (StorageOp::Put { key: op_index as Key, value_len: self.value_bytes }, None);
         }
         match (self.ycsb, self.random_op(keys, op_index, *inserted, rng)) {
-            (Some(b'd' | b'e'), StorageOp::Put(_, len)) => {
+            (Some(b'd' | b'e'), StorageOp::Put { value_len: len, .. }) => {
                 *inserted += 1;
-                (StorageOp::Put((self.keys + *inserted - 1).into(), len), None)
+                (StorageOp::Put { key: (self.keys + *inserted - 1).into(), value_len: len }, None)
             }
-            (Some(b'e'), StorageOp::Scan(key, max_length)) => {
-                (StorageOp::Scan(key, 1 + rng.below(max_length.into()) as u32), None)
-            }
-            (Some(b'f'), write @ StorageOp::Put(key, _)) => (StorageOp::Get(key), Some(write)),
+            (Some(b'e'), StorageOp::Scan { start: key, limit: max_length }) => (
+                StorageOp::Scan { start: key, limit: 1 + rng.below(max_length.into()) as u32 },
+                None,
+            ),
+            (Some(b'f'), write @ StorageOp::Put { key, .. }) => (StorageOp::Get(key), Some(write)),
             (_, op) => (op, None),
         }
     }
@@ -193,24 +196,24 @@ impl EngineWorkload {
         rng: &mut Rng,
     ) -> StorageOp {
         let mut roll = rng.below(1_000_000) as u32;
-        let mut falls_in = |share: u32| {
-            let hit = roll < share;
-            roll = roll.wrapping_sub(share);
+        let mut falls_in = |fraction_ppm: u32| {
+            let hit = roll < fraction_ppm;
+            roll = roll.wrapping_sub(fraction_ppm);
             hit
         };
-        let (reads, scans, deletes) =
-            (falls_in(self.reads), falls_in(self.scans), falls_in(self.deletes));
+        let (is_read, is_scan, is_delete) =
+            (falls_in(self.reads_ppm), falls_in(self.scans_ppm), falls_in(self.deletes_ppm));
         let number = match self.distribution {
             KeyDistribution::Sequential => op_index % u64::from(self.keys.max(1)),
             // All workers share one insert counter, so they sample as client 0 of 1.
             _ => keys.sample(OpKind::Get, rng, inserted.into(), (0, 1)),
         };
         let key = number as Key;
-        match (reads, scans, deletes) {
+        match (is_read, is_scan, is_delete) {
             (true, ..) => StorageOp::Get(key),
-            (_, true, _) => StorageOp::Scan(key, self.scan_length),
+            (_, true, _) => StorageOp::Scan { start: key, limit: self.scan_length },
             (_, _, true) => StorageOp::Delete(key),
-            _ => StorageOp::Put(key, self.value_bytes),
+            _ => StorageOp::Put { key, value_len: self.value_bytes },
         }
     }
 }

@@ -6,18 +6,18 @@ use shardlab_isolation as isolation;
 pub enum Bug {
     Engine(isolation::Bug),
     /// A commit is acknowledged before it is durable.
-    EarlyCommit,
+    AckBeforeSync,
 }
 
 /// Each bug with its scenario keyword and description.
 pub const BUGS: &[(Bug, &str, &str)] = &[
     (
-        Bug::Engine(isolation::Bug::BlindDeletes),
+        Bug::Engine(isolation::Bug::IgnoreConcurrentDeletes),
         "ignore-delete-conflicts",
         "write-conflict detection ignores concurrent deletes",
     ),
     (
-        Bug::Engine(isolation::Bug::LateSnapshot),
+        Bug::Engine(isolation::Bug::SnapshotPerStatement),
         "statement-snapshots",
         "every statement takes a new snapshot, regardless of the isolation level",
     ),
@@ -27,7 +27,7 @@ pub const BUGS: &[(Bug, &str, &str)] = &[
         "garbage collection removes versions that are still visible to a snapshot",
     ),
     (
-        Bug::Engine(isolation::Bug::UntrackedSearches),
+        Bug::Engine(isolation::Bug::UntrackedPredicateReads),
         "no-predicate-locks",
         "SSI tracks point reads but not predicate reads",
     ),
@@ -42,12 +42,12 @@ pub const BUGS: &[(Bug, &str, &str)] = &[
         "two timestamp oracles order commits, and each sees the other's commits late",
     ),
     (
-        Bug::Engine(isolation::Bug::EarlyTimestamp),
+        Bug::Engine(isolation::Bug::SkipTimestampPush),
         "early-timestamp",
         "a writer's timestamp is not pushed past later reads of the rows it writes",
     ),
     (
-        Bug::Engine(isolation::Bug::BlindRefresh),
+        Bug::Engine(isolation::Bug::SkipReadRefresh),
         "skip-read-refresh",
         "a transaction whose timestamp was pushed commits without refreshing its reads",
     ),
@@ -66,18 +66,14 @@ pub const BUGS: &[(Bug, &str, &str)] = &[
         "row-snapshots",
         "each row is read from its own snapshot, taken at first access",
     ),
-    (
-        Bug::EarlyCommit,
-        "early-commit",
-        "a commit is acknowledged before it is durable",
-    ),
+    (Bug::AckBeforeSync, "early-commit", "a commit is acknowledged before it is durable"),
 ];
 
 #[must_use]
 pub fn engine_bugs(bugs: &[Bug]) -> isolation::Bugs {
     let enabled = bugs.iter().filter_map(|bug| match bug {
         Bug::Engine(bug) => Some(*bug),
-        Bug::EarlyCommit => None,
+        Bug::AckBeforeSync => None,
     });
     enabled.fold(isolation::Bugs::default(), isolation::Bugs::with)
 }

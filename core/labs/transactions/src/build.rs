@@ -105,8 +105,9 @@ impl Setup for Spec {
             }
         }
         if spec.workload.is_some() && spec.rows.is_empty() {
-            return reader
-                .fail(String::from("a workload requires rows; add an option such as `100 rows = 10`"));
+            return reader.fail(String::from(
+                "a workload requires rows; add an option such as `100 rows = 10`",
+            ));
         }
         // The database is not sharded, so the strategy is unused.
         Ok((
@@ -133,7 +134,7 @@ impl Setup for Spec {
 
     fn declared_objects(command: &SessionCommand) -> Vec<&str> {
         match &command.step {
-            SessionStep::Insert(name, _) => Vec::from([&**name]),
+            SessionStep::Insert { row: name, .. } => Vec::from([&**name]),
             _ => Vec::new(),
         }
     }
@@ -145,7 +146,8 @@ impl Setup for Spec {
         node: NodeId,
     ) -> Option<Request> {
         let config = cluster.config(node);
-        let hosts_sessions = matches!(config, Some(Config::Database(_) | Config::Terminals(_)));
+        let hosts_sessions =
+            matches!(config, Some(Config::Database(_) | Config::SessionClients(_)));
         hosts_sessions.then(|| Request::Execute(command.clone()))
     }
 
@@ -164,7 +166,7 @@ impl Setup for Spec {
     }
 
     fn chapters() -> Vec<ReferenceSection> {
-        let line = |(keyword, _)| {
+        let example = |(keyword, _)| {
             let mut products = level::PRODUCTS.iter().map(|(product, _)| *product);
             let product = products.find(|product| product.level(keyword).is_some());
             let product = product.map_or("", DatabaseProduct::keyword);
@@ -172,14 +174,10 @@ impl Setup for Spec {
         };
         let products: Vec<KeywordDoc> = level::PRODUCTS.iter().map(|(_, entry)| *entry).collect();
         Vec::from([
-            ReferenceSection::new("Isolation levels", level::LEVEL_KEYWORDS, line),
-            ReferenceSection::new(
-                "Database workloads",
-                workload::WORKLOADS,
-                |(keyword, _)| {
-                    format!("database a: like locking, 100 rows = 10, 32 clients {keyword}")
-                },
-            ),
+            ReferenceSection::new("Isolation levels", level::LEVEL_KEYWORDS, example),
+            ReferenceSection::new("Database workloads", workload::WORKLOADS, |(keyword, _)| {
+                format!("database a: like locking, 100 rows = 10, 32 clients {keyword}")
+            }),
             ReferenceSection::new("Emulated database products", &products, |(keyword, _)| {
                 format!("database a: like {keyword}, x = 10, y = 20")
             }),
@@ -197,9 +195,10 @@ impl Setup for Spec {
         let nodes: Rc<[NodeId]> = (1..=self.replicas)
             .map(|number| builder.register_node(&format!("n{number}"), role))
             .collect();
-        let Self { product, level, deadlocks, hybrid_clock, .. } = *self;
+        let Self { product, level, deadlock_policy, hybrid_clock, .. } = *self;
         let enabled: Vec<Bug> = builder.bugs().collect();
-        let (bugs, early_ack) = (bugs::engine_bugs(&enabled), enabled.contains(&Bug::EarlyCommit));
+        let (bugs, early_ack) =
+            (bugs::engine_bugs(&enabled), enabled.contains(&Bug::AckBeforeSync));
         let (rows, has_workload) = (self.rows.as_slice().into(), self.workload.is_some());
         let log_read_only = self.replicas > 1;
         let db_config = Rc::new(DatabaseConfig {
@@ -210,10 +209,10 @@ impl Setup for Spec {
             rows,
             has_workload,
             log_read_only,
-            deadlocks,
+            deadlock_policy,
             hybrid_clock,
         });
-        let terminals = (self.replicas > 1).then(|| builder.register_node("s", Role::Client));
+        let session_node = (self.replicas > 1).then(|| builder.register_node("s", Role::Client));
         let workload = self.workload.map(|workload| {
             let rows = self.rows.iter().map(|(name, _)| name.clone()).collect();
             let client_node = builder.register_node("c", Role::Client);
@@ -226,30 +225,32 @@ impl Setup for Spec {
                 })),
             )
         });
-        match terminals {
+        match session_node {
             None => builder.install(nodes[0], Config::Database(db_config)),
-            Some(terminals) => {
+            Some(session_node) => {
                 let members = Rc::new(Membership::from_voters(nodes.to_vec()));
                 let raft = Rc::new(raft::Config {
                     members,
                     election_timeout: self.election_timeout,
-                    heartbeat_interval: Duration(self.election_timeout.0.0 / HEARTBEATS_PER_ELECTION_TIMEOUT),
+                    heartbeat_interval: Duration(
+                        self.election_timeout.0.0 / HEARTBEATS_PER_ELECTION_TIMEOUT,
+                    ),
                     ..raft::Config::default()
                 });
                 let config = Rc::new(replica::Config { raft, db_config });
                 for node in nodes.iter() {
                     builder.install(*node, Config::Replica(config.clone()));
                 }
-                builder.install(terminals, Config::Terminals(nodes.clone()));
+                builder.install(session_node, Config::SessionClients(nodes.clone()));
             }
         }
         if let Some((client_node, config)) = workload {
             builder.install(client_node, config);
         }
-        terminals.unwrap_or(nodes[0])
+        session_node.unwrap_or(nodes[0])
     }
 
-    fn coordinator(built: &NodeId) -> NodeId {
-        *built
+    fn coordinator(coordinator: &NodeId) -> NodeId {
+        *coordinator
     }
 }

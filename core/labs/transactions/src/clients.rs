@@ -77,19 +77,20 @@ type Ctx<'t, 'a> = &'t mut Context<'a, Process>;
 
 impl WorkloadClients {
     pub(super) fn boot(config: &Rc<Config>, ctx: Ctx<'_, '_>) -> Self {
-        let TxnWorkload { clients, key_distribution: choice, .. } = config.workload;
-        let keys = KeyGenerator::new("", config.rows.len() as u32, choice);
+        let TxnWorkload { clients, key_distribution, .. } = config.workload;
+        let keys = KeyGenerator::new("", config.rows.len() as u32, key_distribution);
         // Derive attempt IDs from the clock so that they keep increasing across restarts.
-        let first = (ctx.now.0 >> ATTEMPT_ID_TIME_SHIFT) as u32;
+        let first_attempt = (ctx.now.0 >> ATTEMPT_ID_TIME_SHIFT) as u32;
         for client in 0..clients {
-            let after = Duration(ctx.rng.below(START_JITTER_MICROS));
-            ctx.set_timer(Timer::NextTxn(client), after);
+            let delay = Duration(ctx.rng.below(START_JITTER_MICROS));
+            ctx.set_timer(Timer::NextTxn(client), delay);
         }
-        let all = (0..clients).map(|_| Client { attempt: first, ..Client::default() }).collect();
+        let client_states =
+            (0..clients).map(|_| Client { attempt: first_attempt, ..Client::default() }).collect();
         Self {
             config: config.clone(),
             keys,
-            clients: all,
+            clients: client_states,
             target: 0,
             last_response_at: ctx.now,
             inserted: 0,
@@ -97,7 +98,7 @@ impl WorkloadClients {
     }
 
     #[must_use]
-    pub fn waiting(&self) -> usize {
+    pub fn waiting_count(&self) -> usize {
         self.clients.iter().filter(|client| client.is_waiting).count()
     }
 
@@ -111,7 +112,12 @@ impl WorkloadClients {
                 if ctx.now.since(self.last_response_at) >= TIMEOUT {
                     self.target = (self.target + 1) % self.config.databases.len().max(1);
                 }
-                self.end(client_id, TxnAttemptOutcome::TimedOut, ConflictDetail::default(), ctx);
+                self.end_attempt(
+                    client_id,
+                    TxnAttemptOutcome::TimedOut,
+                    ConflictDetail::default(),
+                    ctx,
+                );
             }
             Timer::Raft(_) | Timer::ResendSteps => {}
         }
@@ -119,14 +125,15 @@ impl WorkloadClients {
 
     /// Starts a random transaction.
     fn begin(&mut self, client_id: u32, ctx: Ctx<'_, '_>) {
-        let TxnWorkload { txn_kind, secondary: other, .. } = self.config.workload;
-        let txn_kind =
-            other.filter(|(_, share)| ctx.rng.bernoulli(*share)).map_or(txn_kind, |(kind, _)| kind);
+        let TxnWorkload { txn_kind, secondary, .. } = self.config.workload;
+        let txn_kind = secondary
+            .filter(|(_, share)| ctx.rng.bernoulli(*share))
+            .map_or(txn_kind, |(kind, _)| kind);
         // All clients share one insert sequence, so they count as client 0 of 1.
-        let mut draw =
+        let mut sample_row =
             || self.keys.sample(OpKind::Get, ctx.rng, self.inserted as u64, (0, 1)) as usize;
-        let from = draw();
-        let mut to = draw();
+        let from = sample_row();
+        let mut to = sample_row();
         if to == from {
             to = (from + 1) % self.config.rows.len().max(1);
         }
@@ -158,16 +165,18 @@ impl WorkloadClients {
             };
             self.inserted += usize::from(client.txn_kind == TxnKind::Insert);
         }
-        let row = |at: usize| {
-            let index = client.rows[at];
+        let row = |slot: usize| {
+            let index = client.rows[slot];
             rows.get(index).cloned().unwrap_or_else(|| format!("r{}", index + 1).into())
         };
-        let read = |at: usize| WorkloadOp::Read(row(at), for_update);
-        let write = |at: usize, change| WorkloadOp::Write(row(at), change);
+        let read = |slot: usize| WorkloadOp::Read { row: row(slot), for_update };
+        let write = |slot: usize, assignment| WorkloadOp::Write(row(slot), assignment);
         let op = match (client.txn_kind, client.step) {
-            (TxnKind::Scan, 0) => WorkloadOp::Scan(row(0), client.amount as u32),
+            (TxnKind::Scan, 0) => {
+                WorkloadOp::Scan { start_row: row(0), count: client.amount as u32 }
+            }
             (TxnKind::Min, 0) => WorkloadOp::Min,
-            (TxnKind::Insert, 0) => WorkloadOp::Insert(row(0), 1),
+            (TxnKind::Insert, 0) => WorkloadOp::Insert { row: row(0), value: 1 },
             (TxnKind::Add, 0) => write(0, Assignment::By(1)),
             (TxnKind::Increment | TxnKind::Transfer | TxnKind::Read, 0) => read(0),
             (TxnKind::Increment, 1) => write(0, Assignment::To(client.read_values[0] + 1)),
@@ -182,9 +191,11 @@ impl WorkloadClients {
             (TxnKind::Transfer, 3) => {
                 write(1, Assignment::To(client.read_values[1] + client.amount))
             }
-            (TxnKind::Add | TxnKind::Increment | TxnKind::Insert, _) => WorkloadOp::Commit(1),
+            (TxnKind::Add | TxnKind::Increment | TxnKind::Insert, _) => {
+                WorkloadOp::Commit { expected_delta: 1 }
+            }
             (TxnKind::Transfer | TxnKind::Read | TxnKind::Scan | TxnKind::Min, _) => {
-                WorkloadOp::Commit(0)
+                WorkloadOp::Commit { expected_delta: 0 }
             }
         };
         client.is_waiting = true;
@@ -196,15 +207,14 @@ impl WorkloadClients {
     }
 
     pub(super) fn on_response(&mut self, response: &WorkloadResponse, ctx: Ctx<'_, '_>) {
-        let WorkloadResponse { client: client_id, attempt, step, reply, conflict: ref reason } =
-            *response;
+        let WorkloadResponse { client: client_id, attempt, step, reply, ref conflict } = *response;
         let Some(client) = self.clients.get_mut(client_id as usize) else { return };
         self.last_response_at = ctx.now;
         if !client.is_waiting || (client.attempt, client.step) != (attempt, step) {
             return;
         }
         match reply {
-            WorkloadReply::NamedRow(value) => {
+            WorkloadReply::Value(value) => {
                 client.read_values[client.step.min(1) as usize] = value.unwrap_or_default();
                 client.step += 1;
                 self.send(client_id, ctx);
@@ -213,7 +223,9 @@ impl WorkloadClients {
                 client.step += 1;
                 self.send(client_id, ctx);
             }
-            WorkloadReply::Ended(outcome) => self.end(client_id, outcome, reason.clone(), ctx),
+            WorkloadReply::Ended(outcome) => {
+                self.end_attempt(client_id, outcome, conflict.clone(), ctx)
+            }
             WorkloadReply::Redirect(leader) => self.on_redirect(client_id, leader, ctx),
         }
     }
@@ -233,7 +245,7 @@ impl WorkloadClients {
             );
         }
         let sent_commit = self.clients[client_id as usize].is_committing();
-        self.end(
+        self.end_attempt(
             client_id,
             if sent_commit { TxnAttemptOutcome::TimedOut } else { TxnAttemptOutcome::Aborted },
             ConflictDetail::default(),
@@ -245,45 +257,46 @@ impl WorkloadClients {
     }
 
     /// Ends an attempt and schedules a retry or the next transaction.
-    fn end(
+    fn end_attempt(
         &mut self,
         client_id: u32,
-        end: TxnAttemptOutcome,
-        reason: ConflictDetail,
+        outcome: TxnAttemptOutcome,
+        conflict: ConflictDetail,
         ctx: Ctx<'_, '_>,
     ) {
         let Some(client) = self.clients.get_mut(client_id as usize) else { return };
         ctx.cancel_timer(Timer::Timeout(client_id));
         client.is_waiting = false;
         let latency = ctx.now.since(client.started_at);
-        let (steps, is_retry) = (client.step + 1, client.retries > 0);
-        let end = if end == TxnAttemptOutcome::TimedOut && client.is_committing() {
+        let (statements, is_retry) = (client.step + 1, client.retries > 0);
+        let outcome = if outcome == TxnAttemptOutcome::TimedOut && client.is_committing() {
             TxnAttemptOutcome::Unknown
         } else {
-            end
+            outcome
         };
         ctx.trace(DatabaseEvent::AttemptEnded(
             TxnAttempt {
                 client: client_id,
                 latency,
-                statements: steps,
+                statements: statements,
                 is_retry,
-                outcome: end,
-                conflict: reason,
+                outcome: outcome,
+                conflict: conflict,
             }
             .into(),
         ));
         // Never retry a commit with an unknown outcome: it could apply twice.
-        if matches!(end, TxnAttemptOutcome::Committed | TxnAttemptOutcome::Unknown) {
+        if matches!(outcome, TxnAttemptOutcome::Committed | TxnAttemptOutcome::Unknown) {
             ctx.set_timer(Timer::NextTxn(client_id), Duration::ZERO);
             return;
         }
-        let (low, high) = self.config.workload.backoff;
-        let bound = (low.0 << client.retries.min(MAX_BACKOFF_DOUBLINGS)).min(high.0);
+        let (initial_backoff, max_backoff) = self.config.workload.backoff;
+        let bound =
+            (initial_backoff.0 << client.retries.min(MAX_BACKOFF_DOUBLINGS)).min(max_backoff.0);
         client.retries += 1;
         client.attempt = client.attempt.wrapping_add(1);
         client.step = 0;
-        let pause = Duration(ctx.rng.below(bound + 1));
-        ctx.set_timer(Timer::Retry(client_id), pause);
+        let delay = Duration(ctx.rng.below(bound + 1));
+        ctx.set_timer(Timer::Retry(client_id), delay);
     }
 }

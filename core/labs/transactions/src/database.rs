@@ -82,10 +82,10 @@ impl Database {
         let mut engine = Engine::new((0..).zip(&rows).map(|(key, (_, value))| (key, *value)));
         engine.enable_conflict_reports();
         engine.set_bugs(db_config.bugs);
-        engine.set_deadlock_policy(db_config.deadlocks);
+        engine.set_deadlock_policy(db_config.deadlock_policy);
         if db_config.hybrid_clock && durable.initialized {
             // Only the newest versions were persisted, so earlier snapshots are unavailable.
-            engine.observe(Timestamp::at_wall(ctx.wall.0));
+            engine.observe(Timestamp::from_wall_micros(ctx.wall.0));
             engine.collect_garbage();
         }
         if !durable.initialized {
@@ -146,7 +146,7 @@ impl Database {
 
     /// The key of a row name, allocated if new. `None` at the row limit.
     pub(super) fn intern_key(&mut self, name: &Arc<str>) -> Option<Key> {
-        if let Some(index) = self.row_names.iter().position(|known| known == name) {
+        if let Some(index) = self.row_names.iter().position(|existing| existing == name) {
             return Some(index as Key);
         }
         let capacity = MAX_ROWS + if self.access_log.is_some() { MAX_INSERTS } else { 0 };
@@ -160,7 +160,7 @@ impl Database {
         Some(match rows {
             RowPredicate::All => Filter::All,
             RowPredicate::Value(value) => Filter::Value(*value),
-            RowPredicate::MultipleOf(divisor) => Filter::Multiple(*divisor),
+            RowPredicate::MultipleOf(divisor) => Filter::MultipleOf(*divisor),
             RowPredicate::Named(names) => match names.as_slice() {
                 [name] => Filter::Key(self.intern_key(name)?),
                 names => {
@@ -184,11 +184,15 @@ impl Database {
             SessionStep::Read(rows, Some(wait_policy)) => {
                 Statement::Lock(self.filter(rows)?, *wait_policy)
             }
-            SessionStep::Write(rows, change) => Statement::Update(self.filter(rows)?, *change),
-            SessionStep::Insert(name, value) => Statement::Insert(self.intern_key(name)?, *value),
+            SessionStep::Write(rows, assignment) => {
+                Statement::Update(self.filter(rows)?, *assignment)
+            }
+            SessionStep::Insert { row: name, value } => {
+                Statement::Insert(self.intern_key(name)?, *value)
+            }
             SessionStep::Remove(rows) => Statement::Delete(self.filter(rows)?),
             SessionStep::Begin(_)
-            | SessionStep::ReadOnly(..)
+            | SessionStep::BeginReadOnly(..)
             | SessionStep::Commit
             | SessionStep::Abort
             | SessionStep::Savepoint(_)
@@ -198,18 +202,18 @@ impl Database {
     }
 
     fn savepoint_op(&mut self, step: &SessionStep) -> Option<SavepointOp> {
-        let (name, point): (_, fn(SavepointName) -> SavepointOp) = match step {
+        let (name, make_op): (_, fn(SavepointName) -> SavepointOp) = match step {
             SessionStep::Savepoint(name) => (name, SavepointOp::Set),
             SessionStep::RollbackTo(name) => (name, SavepointOp::RollbackTo),
             SessionStep::Release(name) => (name, SavepointOp::Release),
             _ => return None,
         };
-        let known = self.savepoint_names.iter().position(|known| known == name);
-        let index = known.unwrap_or_else(|| {
+        let existing = self.savepoint_names.iter().position(|existing| existing == name);
+        let index = existing.unwrap_or_else(|| {
             self.savepoint_names.push(name.clone());
             self.savepoint_names.len() - 1
         });
-        Some(point(index as SavepointName))
+        Some(make_op(index as SavepointName))
     }
 
     fn session_index(&mut self, name: &Arc<str>) -> usize {
@@ -248,25 +252,27 @@ impl Database {
         level: IsolationLevel,
         snapshot: SnapshotChoice,
     ) -> Result<IsolationLevel, StepError> {
-        let kind = match (snapshot, self.hybrid_clock) {
+        let mode = match (snapshot, self.hybrid_clock) {
             (SnapshotChoice::Now, _) => ReadOnlyMode::Now,
             (SnapshotChoice::Deferrable, _) => ReadOnlyMode::Deferrable,
             (SnapshotChoice::AtCommit(count), false) => {
                 ReadOnlyMode::AsOf(Timestamp::after_commits(count))
             }
-            (SnapshotChoice::AtTime(time), true) => ReadOnlyMode::AsOf(Timestamp::at_wall(time)),
+            (SnapshotChoice::AtTime(time), true) => {
+                ReadOnlyMode::AsOf(Timestamp::from_wall_micros(time))
+            }
             (SnapshotChoice::AtCommit(_) | SnapshotChoice::AtTime(_), _) => {
                 return Err(StepError::WrongTimestampKind);
             }
         };
-        let id = self.engine.begin_read_only(level, kind).map_err(|_| StepError::NoSnapshot)?;
+        let id = self.engine.begin_read_only(level, mode).map_err(|_| StepError::NoSnapshot)?;
         self.attach(index, id);
         Ok(level)
     }
 
     pub(super) fn observe_clock(&mut self, ctx: Ctx<'_, '_>) {
         if self.hybrid_clock {
-            self.engine.observe(Timestamp::at_wall(ctx.wall.0));
+            self.engine.observe(Timestamp::from_wall_micros(ctx.wall.0));
         }
     }
 
@@ -301,8 +307,8 @@ impl Database {
                     self.respond(*client_key, id, result, ctx);
                     continue;
                 }
-                let waited = |it: &Session| it.transaction == Some(id);
-                let Some(index) = self.sessions.iter().position(waited) else { continue };
+                let owns_txn = |it: &Session| it.transaction == Some(id);
+                let Some(index) = self.sessions.iter().position(owns_txn) else { continue };
                 if let Some(step) = self.sessions[index].blocked_step.take() {
                     let result = self.to_step_result(result);
                     self.report(index, (step, result, None), ctx);
@@ -319,7 +325,7 @@ impl Database {
     fn execute_step(&mut self, index: usize, step: SessionStep, ctx: Ctx<'_, '_>) {
         let session = &mut self.sessions[index];
         if core::mem::take(&mut session.disconnected)
-            && !matches!(step, SessionStep::Begin(_) | SessionStep::ReadOnly(..))
+            && !matches!(step, SessionStep::Begin(_) | SessionStep::BeginReadOnly(..))
         {
             return self.report(
                 index,
@@ -327,9 +333,9 @@ impl Database {
                 ctx,
             );
         }
-        let open = session.transaction;
-        let (result, begin_level) = match (&step, open) {
-            (SessionStep::Begin(_) | SessionStep::ReadOnly(..), Some(_)) => {
+        let open_txn = session.transaction;
+        let (result, begin_level) = match (&step, open_txn) {
+            (SessionStep::Begin(_) | SessionStep::BeginReadOnly(..), Some(_)) => {
                 (StepResult::Failed(StepError::AlreadyInTransaction), None)
             }
             (SessionStep::Commit | SessionStep::Abort | SessionStep::RollbackTo(_), None) => {
@@ -344,7 +350,7 @@ impl Database {
                     None => (StepResult::Failed(StepError::UnsupportedLevel), None),
                 }
             }
-            (SessionStep::ReadOnly(level, snapshot), None) => {
+            (SessionStep::BeginReadOnly(level, snapshot), None) => {
                 let level = level.map_or(Some(self.level), |keyword| self.product.level(keyword));
                 match level
                     .ok_or(StepError::UnsupportedLevel)
@@ -360,16 +366,16 @@ impl Database {
             }
             (SessionStep::Abort, Some(id)) => {
                 self.engine.abort(id);
-                (StepResult::Ended(false), None)
+                (StepResult::Ended { committed: false }, None)
             }
-            (_, open) => {
-                let (id, begin_level) = match open {
+            (_, open_txn) => {
+                let (id, begin_level) = match open_txn {
                     Some(id) => (id, None),
                     None => (self.begin(index, self.level), Some(self.level)),
                 };
                 match (self.savepoint_op(&step), self.statement(&step)) {
-                    (Some(point), _) => {
-                        let result = self.engine.savepoint(id, point);
+                    (Some(op), _) => {
+                        let result = self.engine.savepoint(id, op);
                         (self.to_step_result(result), begin_level)
                     }
                     (None, Some(statement)) => {
@@ -383,34 +389,36 @@ impl Database {
         self.report(index, (step, result, begin_level), ctx);
     }
 
-    fn to_step_result(&self, step: isolation::StatementStatus) -> StepResult {
-        match step {
+    fn to_step_result(&self, status: isolation::StatementStatus) -> StepResult {
+        match status {
             isolation::StatementStatus::Done(StatementOutput::Rows(rows)) => {
                 let row = |(key, value): (Key, i64)| NamedRow { name: self.row_name(key), value };
                 StepResult::Rows(rows.into_iter().map(row).collect())
             }
-            isolation::StatementStatus::Done(StatementOutput::Changed(count)) => {
-                StepResult::Changed(count)
+            isolation::StatementStatus::Done(StatementOutput::RowsAffected(count)) => {
+                StepResult::RowsAffected(count)
             }
-            isolation::StatementStatus::Done(StatementOutput::Ended(committed)) => {
-                StepResult::Ended(committed)
+            isolation::StatementStatus::Done(StatementOutput::Ended { committed }) => {
+                StepResult::Ended { committed }
             }
             isolation::StatementStatus::Done(StatementOutput::Savepoint) => StepResult::Savepoint,
             isolation::StatementStatus::Blocked(other) => {
                 StepResult::Blocked(self.owner_name(other))
             }
             isolation::StatementStatus::Failed(reason) => StepResult::Failed(match reason {
-                TxnError::ConcurrentUpdate(by) => StepError::ConcurrentUpdate(self.owner_name(by)),
+                TxnError::ConcurrentUpdate(other) => {
+                    StepError::ConcurrentUpdate(self.owner_name(other))
+                }
                 TxnError::SerializationFailure => StepError::SerializationFailure,
                 TxnError::Deadlock => StepError::Deadlock,
-                TxnError::Wounded(by) => StepError::Wounded(self.owner_name(by)),
-                TxnError::Died(by) => StepError::Died(self.owner_name(by)),
+                TxnError::Wounded(other) => StepError::Wounded(self.owner_name(other)),
+                TxnError::Died(other) => StepError::Died(self.owner_name(other)),
                 TxnError::ReadOnly => StepError::ReadOnly,
-                TxnError::NoSnapshot => StepError::NoSnapshot,
-                TxnError::Exists => StepError::DuplicateKey,
-                TxnError::Locked(by) => StepError::Locked(self.owner_name(by)),
+                TxnError::SnapshotUnavailable => StepError::NoSnapshot,
+                TxnError::DuplicateKey => StepError::DuplicateKey,
+                TxnError::Locked(other) => StepError::Locked(self.owner_name(other)),
                 TxnError::NoSavepoint => StepError::NoSavepoint,
-                TxnError::Aborted | TxnError::Busy => StepError::Aborted,
+                TxnError::Aborted | TxnError::InvalidState => StepError::Aborted,
             }),
         }
     }
@@ -423,7 +431,7 @@ impl Database {
         ctx: Ctx<'_, '_>,
     ) {
         let (step, result, begin_level) = step;
-        let (mut seen, mut writes, mut undone) = (None, Vec::new(), Vec::new());
+        let (mut examined, mut writes, mut undone) = (None, Vec::new(), Vec::new());
         let accesses = self.engine.take_accesses();
         let session_accesses = match &mut self.access_log {
             Some(access_log) => {
@@ -437,7 +445,7 @@ impl Database {
                 AccessKind::Read(_, versions) => {
                     let named =
                         versions.into_iter().map(|(key, version)| (self.row_name(key), version));
-                    seen = Some(named.collect());
+                    examined = Some(named.collect());
                 }
                 AccessKind::Undo(key, version) => undone.push((self.row_name(key), version)),
                 AccessKind::Write(key, version, value) => {
@@ -447,17 +455,18 @@ impl Database {
         }
         let session = &mut self.sessions[index];
         let transaction = session.transaction;
-        let open = transaction.is_some_and(|id| self.engine.is_open(id));
-        let is_last = matches!(step, SessionStep::Commit | SessionStep::Abort);
-        let aborts_txn = matches!(result, StepResult::Failed(_)) && transaction.is_some() && !open;
+        let is_open = transaction.is_some_and(|id| self.engine.is_open(id));
+        let ends_txn = matches!(step, SessionStep::Commit | SessionStep::Abort);
+        let aborts_txn =
+            matches!(result, StepResult::Failed(_)) && transaction.is_some() && !is_open;
         if let (Some(access_log), Some(id), true) =
-            (&mut self.access_log, transaction, is_last || aborts_txn)
+            (&mut self.access_log, transaction, ends_txn || aborts_txn)
         {
-            access_log.ended.push((id, result == StepResult::Ended(true)));
+            access_log.ended.push((id, result == StepResult::Ended { committed: true }));
         }
-        if is_last {
+        if ends_txn {
             session.previous_txn = session.transaction.take();
-            session.first_attempt.take_if(|_| result == StepResult::Ended(true));
+            session.first_attempt.take_if(|_| result == StepResult::Ended { committed: true });
         }
         if matches!(result, StepResult::Blocked(_)) {
             session.blocked_step = Some(step.clone());
@@ -465,9 +474,9 @@ impl Database {
         let name = session.name.clone();
         let undone = (!undone.is_empty())
             .then(|| SavepointRollback { session: name.clone(), versions: undone });
-        let undone = undone.map(|rollback| DatabaseEvent::RolledBack(Rc::new(rollback)));
+        let rollback_event = undone.map(|rollback| DatabaseEvent::RolledBack(Rc::new(rollback)));
         let written = match (transaction, &result) {
-            (Some(id), StepResult::Ended(true)) => self.engine.write_set(id),
+            (Some(id), StepResult::Ended { committed: true }) => self.engine.write_set(id),
             _ => Vec::new(),
         };
         let write_set: Vec<_> =
@@ -482,10 +491,10 @@ impl Database {
                 value,
             }));
         }
-        let needs_write =
-            !write_set.is_empty() || self.log_read_only && result == StepResult::Ended(true);
-        let failed = transaction.filter(|_| matches!(result, StepResult::Failed(_)));
-        let conflict = failed.and_then(|id| self.describe_conflict(id)).unwrap_or_default();
+        let needs_write = !write_set.is_empty()
+            || self.log_read_only && result == StepResult::Ended { committed: true };
+        let failed_txn = transaction.filter(|_| matches!(result, StepResult::Failed(_)));
+        let conflict = failed_txn.and_then(|id| self.describe_conflict(id)).unwrap_or_default();
         let transaction = transaction.map(|id| id.0);
         let outcome = StepOutcome {
             session: name,
@@ -494,14 +503,14 @@ impl Database {
             step,
             result,
             aborts_txn,
-            examined: seen,
+            examined: examined,
             writes,
             conflict,
         };
         let event = DatabaseEvent::StepExecuted(Rc::new(outcome));
         if self.early_ack {
             ctx.trace(event.clone());
-            undone.iter().for_each(|event| ctx.trace(event.clone()));
+            rollback_event.iter().for_each(|event| ctx.trace(event.clone()));
         }
         if needs_write {
             ctx.persist(DatabaseWrite::Rows(CommitBatch(write_set)));
@@ -509,7 +518,7 @@ impl Database {
         if !self.early_ack {
             ctx.fence();
             ctx.trace(event);
-            undone.into_iter().for_each(|event| ctx.trace(event));
+            rollback_event.into_iter().for_each(|event| ctx.trace(event));
         }
     }
 }

@@ -27,28 +27,28 @@ pub fn message(message: &Message, nodes: &NodeTable) -> String {
         Message::Request(request) => {
             let WorkloadRequest { client, op, .. } = &**request;
             let text = match op {
-                WorkloadOp::Read(row, false) => format!("read {row}"),
-                WorkloadOp::Read(row, true) => format!("read {row} for update"),
+                WorkloadOp::Read { row, for_update: false } => format!("read {row}"),
+                WorkloadOp::Read { row, for_update: true } => format!("read {row} for update"),
                 WorkloadOp::Write(row, Assignment::To(value)) => format!("write {row} = {value}"),
                 WorkloadOp::Write(row, Assignment::By(delta)) => {
                     format!("write {row} = {row} + {delta}")
                 }
-                WorkloadOp::Scan(row, count) => {
+                WorkloadOp::Scan { start_row: row, count } => {
                     format!("read {} from {row}", pluralize(*count, "row"))
                 }
                 WorkloadOp::Min => String::from("read the minimum value"),
-                WorkloadOp::Insert(row, value) => format!("insert {row} = {value}"),
-                WorkloadOp::Commit(_) => String::from("commit"),
+                WorkloadOp::Insert { row, value } => format!("insert {row} = {value}"),
+                WorkloadOp::Commit { .. } => String::from("commit"),
             };
             format!("client {}: {text}", client + 1)
         }
         Message::Response(response) => {
-            let WorkloadResponse { client, reply: answer, .. } = &**response;
-            format!("to client {}: {}", client + 1, reply(*answer))
+            let WorkloadResponse { client, reply: workload_reply, .. } = &**response;
+            format!("to client {}: {}", client + 1, reply(*workload_reply))
         }
-        Message::Raft(message) => raft::display::message(message),
+        Message::Raft(message) => raft::display::describe_message(message),
         Message::Step(request) => format!("{}: {}", request.session, request.step.text()),
-        Message::StepAck(session, _) => format!("to {session}: step acknowledged"),
+        Message::StepAck { session, .. } => format!("to {session}: step acknowledged"),
         Message::Redirect(Some(leader)) => format!("the leader is {}", nodes.name(*leader)),
         Message::Redirect(None) => String::from("no known leader"),
     }
@@ -56,16 +56,16 @@ pub fn message(message: &Message, nodes: &NodeTable) -> String {
 
 fn reply(reply: WorkloadReply) -> String {
     match reply {
-        WorkloadReply::NamedRow(Some(value)) => value.to_string(),
-        WorkloadReply::NamedRow(None) => String::from("no such row"),
+        WorkloadReply::Value(Some(value)) => value.to_string(),
+        WorkloadReply::Value(None) => String::from("no such row"),
         WorkloadReply::Done => String::from("done"),
-        WorkloadReply::Ended(end) => attempt_outcome(end).into(),
+        WorkloadReply::Ended(outcome) => attempt_outcome(outcome).into(),
         WorkloadReply::Redirect(_) => String::from("not the leader"),
     }
 }
 
-fn attempt_outcome(end: TxnAttemptOutcome) -> &'static str {
-    match end {
+fn attempt_outcome(outcome: TxnAttemptOutcome) -> &'static str {
+    match outcome {
         TxnAttemptOutcome::Committed => "committed",
         TxnAttemptOutcome::Aborted => "aborted",
         TxnAttemptOutcome::TimedOut => "timed out",
@@ -79,7 +79,7 @@ pub fn timer(timer: Timer) -> &'static str {
         Timer::NextTxn(_) => "next client transaction",
         Timer::Retry(_) => "client retry",
         Timer::Timeout(_) => "client request timeout",
-        Timer::Raft(timer) => raft::display::timer(timer),
+        Timer::Raft(timer) => raft::display::describe_timer(timer),
         Timer::ResendSteps => "step retransmission",
     }
 }
@@ -92,9 +92,9 @@ pub fn request(request: &Request) -> String {
 }
 
 fn format_versions(rows: &[WrittenVersion]) -> String {
-    let row = |it: &WrittenVersion| match it.value {
-        Some(value) => format!("{} = {value}", it.row),
-        None => format!("{} (deleted)", it.row),
+    let row = |version: &WrittenVersion| match version.value {
+        Some(value) => format!("{} = {value}", version.row),
+        None => format!("{} (deleted)", version.row),
     };
     rows.iter().map(row).collect::<Vec<_>>().join(", ")
 }
@@ -102,13 +102,15 @@ fn format_versions(rows: &[WrittenVersion]) -> String {
 #[must_use]
 pub fn error(error: &StepError) -> String {
     match error {
-        StepError::ConcurrentUpdate(by) => format!("could not serialize access due to concurrent update by {by}"),
+        StepError::ConcurrentUpdate(session) => {
+            format!("could not serialize access due to concurrent update by {session}")
+        }
         StepError::SerializationFailure => {
             String::from("could not serialize access due to read/write dependencies")
         }
         StepError::Deadlock => String::from("deadlock detected"),
         StepError::DuplicateKey => String::from("duplicate key"),
-        StepError::Locked(by) => format!("could not obtain the row lock held by {by}"),
+        StepError::Locked(session) => format!("could not obtain the row lock held by {session}"),
         StepError::NoSavepoint => String::from("savepoint does not exist"),
         StepError::Aborted => {
             String::from("current transaction is aborted and must be rolled back")
@@ -116,18 +118,22 @@ pub fn error(error: &StepError) -> String {
         StepError::NoTransaction => String::from("no transaction is in progress"),
         StepError::AlreadyInTransaction => String::from("a transaction is already in progress"),
         StepError::TooManyRows => String::from("row limit exceeded"),
-        StepError::UnsupportedLevel => String::from("isolation level is not supported by this database"),
-        StepError::Wounded(by) => format!("aborted by wound-wait because older transaction {by} needs its lock"),
-        StepError::Died(by) => format!("aborted by wait-die because older transaction {by} holds the lock"),
+        StepError::UnsupportedLevel => {
+            String::from("isolation level is not supported by this database")
+        }
+        StepError::Wounded(session) => {
+            format!("aborted by wound-wait because older transaction {session} needs its lock")
+        }
+        StepError::Died(session) => {
+            format!("aborted by wait-die because older transaction {session} holds the lock")
+        }
         StepError::ReadOnly => String::from("the transaction is read-only"),
         StepError::NoSnapshot => String::from("snapshot is too old or in the future"),
-        StepError::WrongTimestampKind => {
-            String::from("`as of <time>` requires `timestamps hybrid`, and `as of commit` \
-             requires `timestamps oracle`")
-        }
-        StepError::ConnectionLost => {
-            String::from("connection lost in a restart or failover")
-        }
+        StepError::WrongTimestampKind => String::from(
+            "`as of <time>` requires `timestamps hybrid`, and `as of commit` \
+             requires `timestamps oracle`",
+        ),
+        StepError::ConnectionLost => String::from("connection lost in a restart or failover"),
     }
 }
 
@@ -144,12 +150,14 @@ pub fn describe_outcome(outcome: &StepOutcome) -> String {
             let rows = rows.iter().map(|row| format!("{} = {}", row.name, row.value));
             format!("reads {}", rows.collect::<Vec<_>>().join(", "))
         }
-        StepResult::Changed(0) => String::from("writes no rows"),
-        StepResult::Changed(_) if outcome.writes.len() <= MAX_LISTED_WRITES => {
+        StepResult::RowsAffected(0) => String::from("writes no rows"),
+        StepResult::RowsAffected(_) if outcome.writes.len() <= MAX_LISTED_WRITES => {
             format!("writes {}", format_versions(&outcome.writes))
         }
-        StepResult::Changed(count) => format!("writes {}", pluralize(*count, "row")),
-        StepResult::Blocked(other) => format!("is blocked by {other} at \"{}\"", outcome.step.text()),
+        StepResult::RowsAffected(count) => format!("writes {}", pluralize(*count, "row")),
+        StepResult::Blocked(other) => {
+            format!("is blocked by {other} at \"{}\"", outcome.step.text())
+        }
         StepResult::Failed(reason) => match &outcome.conflict.text {
             Some(conflict) => format!("fails: {}; {conflict}", error(reason)),
             None => format!("fails: {}", error(reason)),
@@ -159,11 +167,11 @@ pub fn describe_outcome(outcome: &StepOutcome) -> String {
             SessionStep::RollbackTo(name) => format!("rolls back to savepoint {name}"),
             step => format!("executes \"{}\"", step.text()),
         },
-        StepResult::Ended(true) => String::from("commits"),
-        StepResult::Ended(false) if outcome.step == SessionStep::Commit => {
+        StepResult::Ended { committed: true } => String::from("commits"),
+        StepResult::Ended { committed: false } if outcome.step == SessionStep::Commit => {
             String::from("cannot commit its failed transaction and rolls back")
         }
-        StepResult::Ended(false) => String::from("rolls back"),
+        StepResult::Ended { committed: false } => String::from("rolls back"),
     }
 }
 
@@ -171,14 +179,14 @@ fn kind(outcome: &StepOutcome) -> &'static str {
     match &outcome.result {
         StepResult::Begun => "began",
         StepResult::Rows(_) => "read",
-        StepResult::Changed(_) => "wrote",
+        StepResult::RowsAffected(_) => "wrote",
         StepResult::Blocked(_) => "blocked",
         StepResult::Savepoint => "savepoint",
         StepResult::Failed(StepError::Aborted) => "failed",
         StepResult::Failed(_) if outcome.aborts_txn => "aborted",
         StepResult::Failed(_) => "failed",
-        StepResult::Ended(true) => "committed",
-        StepResult::Ended(false) => "aborted",
+        StepResult::Ended { committed: true } => "committed",
+        StepResult::Ended { committed: false } => "aborted",
     }
 }
 
@@ -186,7 +194,7 @@ fn kind(outcome: &StepOutcome) -> &'static str {
 pub fn event(event: &DatabaseEvent, nodes: &NodeTable) -> EventDescription {
     match event {
         DatabaseEvent::Raft(event) => {
-            let (lane, kind, text) = raft::display::note(event, nodes);
+            let (lane, kind, text) = raft::display::describe_event(event, nodes);
             EventDescription::new(lane, kind, text)
         }
         DatabaseEvent::Opened(rows) if rows.is_empty() => EventDescription::new(
@@ -209,12 +217,12 @@ pub fn event(event: &DatabaseEvent, nodes: &NodeTable) -> EventDescription {
             EventDescription::new(TimelineLane::Protocol, kind(outcome), text)
         }
         DatabaseEvent::CommitRecovered(_, commit) => {
-            let by =
+            let session =
                 commit.session_step.as_ref().map_or("a client", |(outcome, _)| &outcome.session);
             EventDescription::new(
                 TimelineLane::Network,
                 "commit-recovered",
-                format!("recovers a commit by {by} from the log"),
+                format!("recovers a commit by {session} from the log"),
             )
         }
         DatabaseEvent::WorkloadCommitted(commit) if commit.rows.is_empty() => {
@@ -230,7 +238,11 @@ pub fn event(event: &DatabaseEvent, nodes: &NodeTable) -> EventDescription {
                 None => format!("{name} (deleted)"),
             };
             let rows = commit.rows.iter().map(row).collect::<Vec<_>>().join(", ");
-            EventDescription::new(TimelineLane::Network, "workload-commit", format!("a client commits {rows}"))
+            EventDescription::new(
+                TimelineLane::Network,
+                "workload-commit",
+                format!("a client commits {rows}"),
+            )
         }
         DatabaseEvent::RolledBack(rollback) => {
             let rows =
@@ -239,11 +251,11 @@ pub fn event(event: &DatabaseEvent, nodes: &NodeTable) -> EventDescription {
             EventDescription::new(TimelineLane::Protocol, "savepoint-rollback", text)
         }
         DatabaseEvent::AttemptEnded(attempt) => {
-            let TxnAttempt { client, outcome: end, is_retry: retry, conflict: reason, .. } =
-                &**attempt;
-            let retry = if *retry { " (retry)" } else { "" };
-            let mut text = format!("client {}{retry}: {}", client + 1, attempt_outcome(*end));
-            if let Some(reason) = reason.text.as_deref() {
+            let TxnAttempt { client, outcome, is_retry, conflict, .. } = &**attempt;
+            let retry_suffix = if *is_retry { " (retry)" } else { "" };
+            let mut text =
+                format!("client {}{retry_suffix}: {}", client + 1, attempt_outcome(*outcome));
+            if let Some(reason) = conflict.text.as_deref() {
                 text.extend(["; ", reason]);
             }
             EventDescription::new(TimelineLane::Operation, "attempt-ended", text)
@@ -272,7 +284,7 @@ pub fn trigger(event: &DatabaseEvent, node: NodeId) -> Option<(&'static str, Nod
 
 /// Whether an event is marked on the timeline.
 #[must_use]
-pub fn mark(event: &DatabaseEvent) -> TimelineMarker {
+pub fn marker(event: &DatabaseEvent) -> TimelineMarker {
     match event {
         DatabaseEvent::Raft(event) if raft::display::event_keyword(event).is_some() => {
             TimelineMarker::WithNode
@@ -287,9 +299,9 @@ pub fn mark(event: &DatabaseEvent) -> TimelineMarker {
             StepResult::Blocked(_) | StepResult::Failed(_) => TimelineMarker::WithNode,
             StepResult::Begun
             | StepResult::Rows(_)
-            | StepResult::Changed(_)
+            | StepResult::RowsAffected(_)
             | StepResult::Savepoint
-            | StepResult::Ended(_) => TimelineMarker::Hidden,
+            | StepResult::Ended { .. } => TimelineMarker::Hidden,
         },
     }
 }

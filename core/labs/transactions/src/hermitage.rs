@@ -4,7 +4,7 @@
 //! varies the steps by product; here all products run the same ones. `cargo lab isolation` replays
 //! the original files.
 
-use super::fact::DatabaseView;
+use super::inspect::DatabaseView;
 use super::level;
 use alloc::format;
 use alloc::string::String;
@@ -70,10 +70,10 @@ const CASES: [(&str, &str); 14] = [
 /// Builds a scenario from initial rows and newline-separated steps.
 #[must_use]
 pub fn scenario(level: IsolationLevel, rows: &str, steps: &str) -> String {
-    let ((product, level), end) = (level::name(level), steps.lines().count() + 1);
+    let ((product, level), end_seconds) = (level::name(level), steps.lines().count() + 1);
     let (product, comma) = (product.keyword(), if rows.is_empty() { "" } else { ", " });
     format!(
-        "title    {product} {level}\nend      {end}s\ndatabase like {product} {level}{comma}{rows}\n{steps}\n"
+        "title    {product} {level}\nend      {end_seconds}s\ndatabase like {product} {level}{comma}{rows}\n{steps}\n"
     )
 }
 
@@ -100,11 +100,11 @@ impl Prevented {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HermitageCell {
-    pub mark: Prevented,
+    pub prevented: Prevented,
     /// The symbol in Hermitage's published table, if it covers this level.
     pub published: Option<&'static str>,
     /// The scenario that demonstrates the result.
-    pub text: String,
+    pub scenario_text: String,
 }
 
 /// Computes a cell; `run` runs a scenario to completion.
@@ -115,23 +115,27 @@ pub fn cell(
 ) -> Option<HermitageCell> {
     let anomaly = *ANOMALIES.get(column)?;
     let mut example = None;
-    for (_, steps) in CASES.iter().filter(|(of, _)| *of == anomaly) {
-        let text = scenario(level, "x = 10, y = 20", &steps.replace("; ", "\n"));
-        if has_anomaly(&run(&text)?, anomaly) {
-            let mark = if example.is_some() { Prevented::Sometimes } else { Prevented::Never };
-            example = Some((mark, text));
+    for (_, steps) in CASES.iter().filter(|(case_anomaly, _)| *case_anomaly == anomaly) {
+        let scenario_text = scenario(level, "x = 10, y = 20", &steps.replace("; ", "\n"));
+        if has_anomaly(&run(&scenario_text)?, anomaly) {
+            let prevented = if example.is_some() { Prevented::Sometimes } else { Prevented::Never };
+            example = Some((prevented, scenario_text));
             break;
         }
-        example.get_or_insert((Prevented::Always, text));
+        example.get_or_insert((Prevented::Always, scenario_text));
     }
-    example.map(|(mark, text)| HermitageCell { mark, published: published(level, column), text })
+    example.map(|(prevented, scenario_text)| HermitageCell {
+        prevented,
+        published: published(level, column),
+        scenario_text,
+    })
 }
 
 /// The published result. "Prevented for read-only transactions" maps to `some`.
 #[must_use]
 pub fn published(level: IsolationLevel, column: usize) -> Option<&'static str> {
     use IsolationLevel as L;
-    let marks = match level {
+    let symbols = match level {
         L::MySqlReadUncommitted | L::SqlServerReadUncommitted => "✓ — — — — — — — — —",
         L::ReadCommitted
         | L::MySqlReadCommitted
@@ -156,39 +160,44 @@ pub fn published(level: IsolationLevel, column: usize) -> Option<&'static str> {
         L::SqlServerRepeatableRead => "✓ ✓ ✓ ✓ ✓ — ✓ some ✓ —",
         L::MemgraphReadCommitted => "✓ ✓ ✓ ✓ ✓ — ✓ — — —",
         L::MemgraphReadUncommitted => "✓ — — — ✓ — ✓ — — —",
-        L::LockedReadUncommitted
-        | L::LockedReadCommitted
-        | L::LockedRepeatableRead
-        | L::LockedSerializable
+        L::LockingReadUncommitted
+        | L::LockingReadCommitted
+        | L::LockingRepeatableRead
+        | L::LockingSerializable
         | L::TiDbReadCommitted
         | L::TiDbRepeatableRead
         | L::TiDbOptimistic => return None,
     };
-    marks.split(' ').nth(column)
+    symbols.split(' ').nth(column)
 }
 
 /// Why a cell is known to differ from the published one.
 #[must_use]
 pub fn known_difference(level: IsolationLevel, anomaly: &str) -> Option<&'static str> {
-    (level == IsolationLevel::OracleSerializable && anomaly == "G2").then_some("Oracle rejected \
+    (level == IsolationLevel::OracleSerializable && anomaly == "G2").then_some(
+        "Oracle rejected \
      a write to an unmodified row, probably because it detects conflicts per block; this model \
-     has no blocks")
+     has no blocks",
+    )
 }
 
 /// Observed transaction vanishes (OTV): a reader saw one write of a transaction and later missed
 /// another.
 fn has_otv(db: &DatabaseView) -> bool {
-    let reads = |at: usize| db.steps.iter().filter(move |step| step.transaction == Some(at));
+    let steps_of =
+        |index: usize| db.steps.iter().filter(move |step| step.transaction == Some(index));
     (0..db.transactions.len()).any(|reader| {
         let mut observed_writers: Vec<usize> = Vec::new();
-        reads(reader).any(|step| {
+        steps_of(reader).any(|step| {
             let versions = |row: usize| &db.rows[row].versions;
-            let missed = step.read.iter().any(|(row, at)| {
-                let later = versions(*row)[at + 1..].iter().filter_map(|version| version.writer);
-                later.into_iter().any(|by| by != reader && observed_writers.contains(&by))
+            let missed = step.reads.iter().any(|(row, index)| {
+                let later = versions(*row)[index + 1..].iter().filter_map(|version| version.writer);
+                later
+                    .into_iter()
+                    .any(|writer| writer != reader && observed_writers.contains(&writer))
             });
             observed_writers
-                .extend(step.read.iter().filter_map(|(row, at)| versions(*row)[*at].writer));
+                .extend(step.reads.iter().filter_map(|(row, index)| versions(*row)[*index].writer));
             missed
         })
     })

@@ -26,9 +26,9 @@ pub struct TxnRecord {
     id: (u32, u32),
     pub level: IsolationLevel,
     /// Index of the first step.
-    pub from: u32,
+    pub start_step: u32,
     /// Index of the latest step when the transaction ended.
-    pub until: Option<u32>,
+    pub end_step: Option<u32>,
     pub status: TransactionStatus,
 }
 
@@ -38,7 +38,7 @@ pub struct StepRecord {
     /// Time of the first execution.
     pub at: Time,
     /// Index of the latest step when this one completed; `None` while blocked.
-    pub until: Option<u32>,
+    pub completed_at: Option<u32>,
     pub blocked_by: Vec<Arc<str>>,
     /// Sequence number of the event that reported the outcome.
     pub seq: u32,
@@ -55,7 +55,7 @@ pub struct VersionRecord {
     /// Transaction index; `None` for an initial version.
     pub writer: Option<u32>,
     /// Index of the latest step when the version was written.
-    pub from: u32,
+    pub written_at: u32,
     /// The step that undid the version by rolling back to a savepoint.
     pub rolled_back_at: Option<u32>,
 }
@@ -73,7 +73,7 @@ pub struct History {
     /// Epoch and version index of each row that was already deleted when that epoch began.
     tombstones: Vec<(u32, usize)>,
     /// Number of times the database has been opened: at boot, restart or failover.
-    pub open_count: u32,
+    pub epoch_count: u32,
     /// Each opening of the database starts an epoch, in which transaction and version IDs restart.
     epoch: u32,
     /// Sum of all committed rows.
@@ -92,9 +92,9 @@ impl History {
             DatabaseEvent::CommitRecovered(_, commit) => match &commit.session_step {
                 Some((outcome, _)) => self.record_step(at, seq, outcome),
                 None => {
-                    let before = self.total;
+                    let previous_total = self.total;
                     self.apply_workload_commit(&commit.rows);
-                    self.expected_total += self.total - before;
+                    self.expected_total += self.total - previous_total;
                     false
                 }
             },
@@ -116,10 +116,10 @@ impl History {
     fn apply_workload_commit(&mut self, rows: &[(Arc<str>, Option<i64>)]) {
         for (row, value) in rows {
             if let Some(last) = self.latest_committed(row) {
-                let known = &mut self.versions[last].value;
-                self.total += value.unwrap_or(0) - known.unwrap_or(0);
-                *known = *value;
-            } else if self.open_count > 0 {
+                let stored_value = &mut self.versions[last].value;
+                self.total += value.unwrap_or(0) - stored_value.unwrap_or(0);
+                *stored_value = *value;
+            } else if self.epoch_count > 0 {
                 self.total += value.unwrap_or(0);
                 self.add_version(
                     self.last_step(),
@@ -132,13 +132,13 @@ impl History {
 
     /// Marks the versions undone by the latest step's rollback to a savepoint.
     fn roll_back(&mut self, rollback: &SavepointRollback) {
-        let now = self.last_step();
+        let current_step = self.last_step();
         for version in &mut self.versions {
             let is_target = |(row, id): &(Arc<str>, VersionId)| {
                 *row == version.row && version.ids.contains(&(self.epoch, *id))
             };
             if rollback.versions.iter().any(is_target) {
-                version.rolled_back_at = Some(now);
+                version.rolled_back_at = Some(current_step);
             }
         }
     }
@@ -158,49 +158,51 @@ impl History {
 
     /// Starts an epoch and aborts all open transactions.
     fn on_open(&mut self, rows: &[WrittenVersion]) -> bool {
-        self.open_count += 1;
-        self.epoch = self.open_count;
-        let now = self.last_step();
+        self.epoch_count += 1;
+        self.epoch = self.epoch_count;
+        let current_step = self.last_step();
         let open = self.transactions.iter_mut().filter(|it| it.status == TransactionStatus::Open);
         for transaction in open {
-            (transaction.status, transaction.until) = (TransactionStatus::Aborted, Some(now));
+            (transaction.status, transaction.end_step) =
+                (TransactionStatus::Aborted, Some(current_step));
         }
-        for step in self.steps.iter_mut().filter(|step| step.until.is_none()) {
-            step.until = Some(now);
+        for step in self.steps.iter_mut().filter(|step| step.completed_at.is_none()) {
+            step.completed_at = Some(current_step);
         }
         self.detect_lost_rows(rows);
         for row in rows {
             // A recovered row keeps its version.
-            let last =
-                self.latest_committed(&row.row).filter(|at| self.versions[*at].value == row.value);
+            let last = self
+                .latest_committed(&row.row)
+                .filter(|index| self.versions[*index].value == row.value);
             match last {
                 Some(last) => self.versions[last].ids.push((self.epoch, row.version)),
-                None => self.add_version(now, row, None),
+                None => self.add_version(current_step, row, None),
             }
         }
-        for at in 0..self.versions.len() {
-            let VersionRecord { row, value, .. } = &self.versions[at];
-            if value.is_none() && self.latest_committed(row) == Some(at) {
-                self.tombstones.push((self.epoch, at));
+        for index in 0..self.versions.len() {
+            let VersionRecord { row, value, .. } = &self.versions[index];
+            if value.is_none() && self.latest_committed(row) == Some(index) {
+                self.tombstones.push((self.epoch, index));
             }
         }
         let total = self.committed_sum();
-        let before = core::mem::replace(&mut self.total, total);
-        if self.open_count == 1 {
+        let previous_total = core::mem::replace(&mut self.total, total);
+        if self.epoch_count == 1 {
             self.expected_total = self.total;
         } else if self.has_increments {
             // An increment may be durable even though it was never acknowledged.
-            self.expected_total += (self.total - before).max(0);
+            self.expected_total += (self.total - previous_total).max(0);
         }
         true
     }
 
     pub(super) fn detect_lost_rows(&mut self, rows: &[WrittenVersion]) {
-        for at in 0..self.versions.len() {
-            let VersionRecord { row, value, .. } = &self.versions[at];
-            let found = rows.iter().find(|it| it.row == *row).and_then(|it| it.value);
-            if self.latest_committed(row) == Some(at)
-                && found != *value
+        for index in 0..self.versions.len() {
+            let VersionRecord { row, value, .. } = &self.versions[index];
+            let recovered_value = rows.iter().find(|it| it.row == *row).and_then(|it| it.value);
+            if self.latest_committed(row) == Some(index)
+                && recovered_value != *value
                 && !self.lost_rows.contains(row)
             {
                 self.lost_rows.push(row.clone());
@@ -210,40 +212,41 @@ impl History {
 
     /// Records that an already deposed leader opened the database with stale versions. Returns its
     /// epoch.
-    pub(super) fn open_deposed(&mut self, rows: &[WrittenVersion]) -> u32 {
-        self.open_count += 1;
+    pub(super) fn record_deposed_open(&mut self, rows: &[WrittenVersion]) -> u32 {
+        self.epoch_count += 1;
         for row in rows {
-            if let Some(known) =
+            if let Some(version) =
                 self.versions.iter_mut().find(|it| it.row == row.row && it.value == row.value)
             {
-                known.ids.push((self.open_count, row.version));
+                version.ids.push((self.epoch_count, row.version));
             }
         }
-        self.open_count
+        self.epoch_count
     }
 
     /// Records a deposed leader's response. The session observed it, though its transaction can
     /// never commit.
-    pub(super) fn step_deposed(
+    pub(super) fn record_deposed_step(
         &mut self,
         (at, seq): (Time, u32),
         epoch: u32,
         outcome: &Rc<StepOutcome>,
     ) {
         // The next leader reports commits from its log and receives blocked steps again.
-        if matches!(outcome.result, StepResult::Ended(true) | StepResult::Blocked(_)) {
+        if matches!(outcome.result, StepResult::Ended { committed: true } | StepResult::Blocked(_))
+        {
             return;
         }
-        let (current, known) =
+        let (current_epoch, previous_txn_count) =
             (core::mem::replace(&mut self.epoch, epoch), self.transactions.len());
         self.record_step(at, seq, outcome);
-        self.epoch = current;
-        let now = self.last_step();
-        for begun in &mut self.transactions[known..] {
-            begun.status = TransactionStatus::Aborted;
+        self.epoch = current_epoch;
+        let current_step = self.last_step();
+        for txn in &mut self.transactions[previous_txn_count..] {
+            txn.status = TransactionStatus::Aborted;
         }
         if let Some(txn) = self.steps.last().and_then(|step| step.transaction) {
-            self.transactions[txn as usize].until = Some(now);
+            self.transactions[txn as usize].end_step = Some(current_step);
         }
     }
 
@@ -257,18 +260,25 @@ impl History {
     pub fn latest_committed(&self, row: &str) -> Option<usize> {
         let is_committed =
             |writer: u32| self.transactions[writer as usize].status == TransactionStatus::Committed;
-        let txn_index = |version: &VersionRecord| {
+        let is_committed_version = |version: &VersionRecord| {
             *version.row == *row
                 && version.rolled_back_at.is_none()
                 && version.writer.is_none_or(is_committed)
         };
-        self.versions.iter().rposition(txn_index)
+        self.versions.iter().rposition(is_committed_version)
     }
 
-    fn add_version(&mut self, from: u32, written: &WrittenVersion, writer: Option<u32>) {
+    fn add_version(&mut self, written_at: u32, written: &WrittenVersion, writer: Option<u32>) {
         let WrittenVersion { row, version, value } = written.clone();
         let ids = Vec::from([(self.epoch, version)]);
-        self.versions.push(VersionRecord { row, ids, value, writer, from, rolled_back_at: None });
+        self.versions.push(VersionRecord {
+            row,
+            ids,
+            value,
+            writer,
+            written_at,
+            rolled_back_at: None,
+        });
     }
 
     fn last_step(&self) -> u32 {
@@ -279,60 +289,71 @@ impl History {
         // A resumed step updates its existing record.
         let in_epoch = |txn_index: u32| self.transactions[txn_index as usize].id.0 == self.epoch;
         let is_blocked = |step: &StepRecord| {
-            step.until.is_none()
+            step.completed_at.is_none()
                 && step.outcome.session == outcome.session
                 && step.transaction.is_some_and(in_epoch)
         };
-        let own = self.steps.iter().rposition(is_blocked);
-        let now = if own.is_some() { self.last_step() } else { self.steps.len() as u32 };
+        let blocked_index = self.steps.iter().rposition(is_blocked);
+        let current_step =
+            if blocked_index.is_some() { self.last_step() } else { self.steps.len() as u32 };
         if let (Some(id), Some(level)) = (outcome.transaction, outcome.begin_level) {
             let session = outcome.session.clone();
-            let before = self.transactions.iter().filter(|it| it.session == session).count();
-            let (ordinal, id) = (before as u32 + 1, (self.epoch, id));
-            let (from, until, status) = (now, None, TransactionStatus::Open);
-            let begun = TxnRecord { session, ordinal, id, level, from, until, status };
-            self.transactions.push(begun);
+            let earlier_txn_count =
+                self.transactions.iter().filter(|it| it.session == session).count();
+            let (ordinal, id) = (earlier_txn_count as u32 + 1, (self.epoch, id));
+            let (start_step, end_step, status) = (current_step, None, TransactionStatus::Open);
+            let txn = TxnRecord { session, ordinal, id, level, start_step, end_step, status };
+            self.transactions.push(txn);
         }
         let id = outcome.transaction.map(|id| (self.epoch, id));
         let txn_index = self.transactions.iter().rposition(|it| Some(it.id) == id);
         let transaction = txn_index.map(|txn_index| txn_index as u32);
         for written in &outcome.writes {
             // A write buffered until commit is ordered after those committed in the meantime.
-            let own = |it: &VersionRecord| {
-                it.writer == transaction && it.row == written.row && it.rolled_back_at.is_none()
+            let is_own_version = |version: &VersionRecord| {
+                version.writer == transaction
+                    && version.row == written.row
+                    && version.rolled_back_at.is_none()
             };
-            match self.versions.iter().rposition(own) {
-                Some(at) if outcome.result == StepResult::Ended(true) => {
-                    let mut version = self.versions.remove(at);
+            match self.versions.iter().rposition(is_own_version) {
+                Some(index) if outcome.result == StepResult::Ended { committed: true } => {
+                    let mut version = self.versions.remove(index);
                     version.ids.push((self.epoch, written.version));
                     self.versions.push(version);
                 }
-                _ => self.add_version(now, written, transaction),
+                _ => self.add_version(current_step, written, transaction),
             }
         }
-        let (until, blocked_by) = match &outcome.result {
+        let (completed_at, blocked_by) = match &outcome.result {
             StepResult::Blocked(other) => (None, Some(other.clone())),
-            _ => (Some(now), None),
+            _ => (Some(current_step), None),
         };
-        match own.map(|own| &mut self.steps[own]) {
+        match blocked_index.map(|index| &mut self.steps[index]) {
             Some(step) => {
-                (step.until, step.seq, step.outcome) = (until, seq, outcome.clone());
+                (step.completed_at, step.seq, step.outcome) = (completed_at, seq, outcome.clone());
                 step.blocked_by.extend(blocked_by);
             }
             None => {
                 let (outcome, blocked_by) = (outcome.clone(), blocked_by.into_iter().collect());
-                self.steps.push(StepRecord { transaction, at, until, blocked_by, seq, outcome });
+                self.steps.push(StepRecord {
+                    transaction,
+                    at,
+                    completed_at,
+                    blocked_by,
+                    seq,
+                    outcome,
+                });
             }
         }
         let status = match &outcome.result {
-            StepResult::Ended(true) => TransactionStatus::Committed,
-            StepResult::Ended(false) => TransactionStatus::Aborted,
+            StepResult::Ended { committed: true } => TransactionStatus::Committed,
+            StepResult::Ended { committed: false } => TransactionStatus::Aborted,
             StepResult::Failed(_) if outcome.aborts_txn => TransactionStatus::Aborted,
             _ => return false,
         };
         match txn_index.map(|txn_index| &mut self.transactions[txn_index]) {
-            Some(it) if it.status == TransactionStatus::Open => {
-                (it.status, it.until) = (status, Some(now));
+            Some(txn) if txn.status == TransactionStatus::Open => {
+                (txn.status, txn.end_step) = (status, Some(current_step));
                 let total = self.committed_sum();
                 self.expected_total += total - self.total;
                 self.total = total;
@@ -345,11 +366,11 @@ impl History {
     /// Indexes of deletions from before the transaction's epoch. The transaction observes them, but
     /// the engine has no version for them.
     pub fn implicit_tombstones(&self, transaction: u32) -> impl Iterator<Item = usize> + '_ {
-        let txn_index = self.transactions.get(transaction as usize).map(|it| it.id.0);
+        let txn_epoch = self.transactions.get(transaction as usize).map(|it| it.id.0);
         self.tombstones
             .iter()
-            .filter(move |(epoch, _)| Some(*epoch) == txn_index)
-            .map(|(_, at)| *at)
+            .filter(move |(epoch, _)| Some(*epoch) == txn_epoch)
+            .map(|(_, index)| *index)
     }
 
     /// Resolves an engine version ID in the transaction's epoch.

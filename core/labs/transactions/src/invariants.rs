@@ -47,7 +47,7 @@ impl Invariant<Process> for DatabaseInvariant {
         if self.is_recovery() {
             let reason = match observed.metrics.is_down {
                 true => Some("the database has not recovered from its crash"),
-                false => (observed.metrics.history.open_count < 2)
+                false => (observed.metrics.history.epoch_count < 2)
                     .then_some("the database never restarted or failed over"),
             };
             return reason.filter(|_| self.holds(observed));
@@ -60,16 +60,17 @@ impl Invariant<Process> for DatabaseInvariant {
                 );
             }
             let is_over_budget = observed.metrics.checker.is_over_budget() && self.holds(observed);
-            return is_over_budget
-                .then_some("the online checker exhausted its budget; use `drift` to detect lost updates");
+            return is_over_budget.then_some(
+                "the online checker exhausted its budget; use `drift` to detect lost updates",
+            );
         }
-        let all = observed.metrics.history.transactions.iter();
-        let committed = all.filter(|it| it.status == TransactionStatus::Committed);
-        let Some(first_end) = committed.clone().filter_map(|it| it.until).min() else {
+        let transactions = observed.metrics.history.transactions.iter();
+        let committed = transactions.filter(|it| it.status == TransactionStatus::Committed);
+        let Some(first_end) = committed.clone().filter_map(|it| it.end_step).min() else {
             return Some("no transaction was committed");
         };
         let all_concurrent = INVARIANTS[self.0].0 == STRICT_SERIALIZABLE
-            && committed.clone().all(|it| it.from <= first_end);
+            && committed.clone().all(|it| it.start_step <= first_end);
         (all_concurrent && self.holds(observed))
             .then_some("no transaction began after another had committed")
     }

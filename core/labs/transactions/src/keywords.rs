@@ -8,19 +8,13 @@ pub const STATEMENTS: &[KeywordDoc] =
 
 pub const OPTIONS: &[KeywordDoc] = &[
     ("rows", "the number of generated rows and their initial value: 100 rows = 10"),
-    (
-        "replicas",
-        "the number of Raft replicas; commits require a majority: 3 replicas",
-    ),
+    ("replicas", "the number of Raft replicas; commits require a majority: 3 replicas"),
     ("election", "the Raft election timeout range; raise it on slow links: election 1s..2s"),
     ("clients", "closed-loop clients and their workload: 32 clients increment"),
     ("deadlocks", "the deadlock policy (detect, wound-wait or wait-die): deadlocks wound-wait"),
     ("timestamps", "the timestamp source (an oracle or a hybrid logical clock): timestamps hybrid"),
     ("zipf", "the Zipf exponent that skews access toward the first rows: zipf 0.99"),
-    (
-        "backoff",
-        "the initial and maximum retry backoff after an abort: backoff 1ms..50ms",
-    ),
+    ("backoff", "the initial and maximum retry backoff after an abort: backoff 1ms..50ms"),
 ];
 
 pub const EXAMPLES: &[KeywordDoc] = &[("database", "database a: repeatable-read, x = 10, y = 20")];
@@ -60,15 +54,9 @@ pub const METRICS: &[KeywordDoc] = &[
         "drift",
         "the difference between the actual and expected sum of all rows; reveals lost updates",
     ),
-    (
-        "abort-rate",
-        "the fraction of client attempts that aborted, or timed out before commit",
-    ),
+    ("abort-rate", "the fraction of client attempts that aborted, or timed out before commit"),
     ("unknown-commits", "commit requests whose outcome the client never learned"),
-    (
-        "tracked-reads",
-        "reads tracked by serializable snapshot isolation (SSI) during the workload",
-    ),
+    ("tracked-reads", "reads tracked by serializable snapshot isolation (SSI) during the workload"),
     ("wasted", "the fraction of client statements spent on aborted or timed-out attempts"),
     ("value", "the committed value of a row: value(x)"),
     ("last-read", "the value that a session last read from a row: last-read(t1.x)"),
@@ -84,24 +72,30 @@ pub const STRICT_SERIALIZABLE: &str = "strict-serializable";
 
 pub const INVARIANTS: &[KeywordDoc] = &[
     ("read-uncommitted", "no dirty writes (G0)"),
-    ("read-committed", "no dirty writes, aborted or intermediate reads, or circular information flow (G0, G1)"),
+    (
+        "read-committed",
+        "no dirty writes, aborted or intermediate reads, or circular information flow (G0, G1)",
+    ),
     ("cursor-stability", "read committed, and no lost updates"),
-    ("monotonic-view", "read committed, and no statement misses a transaction that an earlier statement observed"),
+    (
+        "monotonic-view",
+        "read committed, and no statement misses a transaction that an earlier statement observed",
+    ),
     ("monotonic-snapshot-read", "monotonic view, and each statement reads from a single snapshot"),
     (
         "consistent-view",
         "no lost updates, and no transaction observes only part of another (G-single)",
     ),
     (RECOVERED, "committed writes survive a restart or failover"),
-    ("snapshot-isolation", "consistent view, and all transactions observe commits in the same order"),
+    (
+        "snapshot-isolation",
+        "consistent view, and all transactions observe commits in the same order",
+    ),
     (
         "serializable",
         "the history is equivalent to a serial execution of its committed transactions",
     ),
-    (
-        STRICT_SERIALIZABLE,
-        "serializable, in an order that respects real time",
-    ),
+    (STRICT_SERIALIZABLE, "serializable, in an order that respects real time"),
 ];
 
 pub const SUGGESTED_EXPECTATION: &str = "expect serializable";

@@ -33,10 +33,7 @@ pub enum DatabaseProduct {
 
 /// The keywords accepted after `like`.
 pub const PRODUCTS: &[(DatabaseProduct, KeywordDoc)] = &[
-    (
-        DatabaseProduct::Postgres,
-        ("postgres", "PostgreSQL (the default)"),
-    ),
+    (DatabaseProduct::Postgres, ("postgres", "PostgreSQL (the default)")),
     (DatabaseProduct::Locking, ("locking", "textbook two-phase locking")),
     (DatabaseProduct::MySql, ("mysql", "MySQL with InnoDB")),
     (DatabaseProduct::SqlServer, ("sqlserver", "Microsoft SQL Server")),
@@ -54,14 +51,17 @@ pub const PRODUCTS: &[(DatabaseProduct, KeywordDoc)] = &[
         DatabaseProduct::YugabyteDb,
         ("yugabytedb", "YugabyteDB, which aborts the later of two conflicting transactions"),
     ),
-    (DatabaseProduct::Memgraph, ("memgraph", "Memgraph, which aborts on a write conflict instead of waiting")),
+    (
+        DatabaseProduct::Memgraph,
+        ("memgraph", "Memgraph, which aborts on a write conflict instead of waiting"),
+    ),
 ];
 
-const READ_UNCOMMITTED: KeywordDoc =
-    ("read-uncommitted", "reads may see uncommitted writes");
+const READ_UNCOMMITTED: KeywordDoc = ("read-uncommitted", "reads may see uncommitted writes");
 const READ_COMMITTED: KeywordDoc = ("read-committed", "each statement sees only committed writes");
 const REPEATABLE_READ: KeywordDoc = ("repeatable-read", "rereading a row returns the same value");
-const SERIALIZABLE: KeywordDoc = ("serializable", "equivalent to running transactions one at a time");
+const SERIALIZABLE: KeywordDoc =
+    ("serializable", "equivalent to running transactions one at a time");
 const SNAPSHOT: KeywordDoc =
     ("snapshot", "one snapshot per transaction; the first updater of a row wins");
 const OPTIMISTIC: KeywordDoc =
@@ -74,10 +74,10 @@ pub const LEVELS: &[(DatabaseProduct, IsolationLevel, KeywordDoc)] = &[
     (DatabaseProduct::Postgres, IsolationLevel::ReadCommitted, READ_COMMITTED),
     (DatabaseProduct::Postgres, IsolationLevel::RepeatableRead, REPEATABLE_READ),
     (DatabaseProduct::Postgres, IsolationLevel::Serializable, SERIALIZABLE),
-    (DatabaseProduct::Locking, IsolationLevel::LockedReadUncommitted, READ_UNCOMMITTED),
-    (DatabaseProduct::Locking, IsolationLevel::LockedReadCommitted, READ_COMMITTED),
-    (DatabaseProduct::Locking, IsolationLevel::LockedRepeatableRead, REPEATABLE_READ),
-    (DatabaseProduct::Locking, IsolationLevel::LockedSerializable, SERIALIZABLE),
+    (DatabaseProduct::Locking, IsolationLevel::LockingReadUncommitted, READ_UNCOMMITTED),
+    (DatabaseProduct::Locking, IsolationLevel::LockingReadCommitted, READ_COMMITTED),
+    (DatabaseProduct::Locking, IsolationLevel::LockingRepeatableRead, REPEATABLE_READ),
+    (DatabaseProduct::Locking, IsolationLevel::LockingSerializable, SERIALIZABLE),
     (DatabaseProduct::MySql, IsolationLevel::MySqlReadUncommitted, READ_UNCOMMITTED),
     (DatabaseProduct::MySql, IsolationLevel::MySqlReadCommitted, READ_COMMITTED),
     (DatabaseProduct::MySql, IsolationLevel::MySqlRepeatableRead, REPEATABLE_READ),
@@ -132,7 +132,7 @@ impl DatabaseProduct {
     pub fn default_level(self) -> IsolationLevel {
         match self {
             Self::Postgres => IsolationLevel::ReadCommitted,
-            Self::Locking => IsolationLevel::LockedSerializable,
+            Self::Locking => IsolationLevel::LockingSerializable,
             Self::MySql => IsolationLevel::MySqlRepeatableRead,
             Self::SqlServer => IsolationLevel::SqlServerReadCommitted,
             Self::Oracle => IsolationLevel::OracleReadCommitted,
@@ -146,8 +146,8 @@ impl DatabaseProduct {
 
     #[must_use]
     pub fn level(self, keyword: &str) -> Option<IsolationLevel> {
-        let is_match = |(product, _, (known, _)): &&(Self, IsolationLevel, KeywordDoc)| {
-            *product == self && *known == keyword
+        let is_match = |(product, _, (level_keyword, _)): &&(Self, IsolationLevel, KeywordDoc)| {
+            *product == self && *level_keyword == keyword
         };
         LEVELS.iter().find(is_match).map(|(_, level, _)| *level)
     }
@@ -163,8 +163,14 @@ pub fn name(level: IsolationLevel) -> (DatabaseProduct, &'static str) {
 /// Parses a level keyword. Spaces may replace hyphens: `repeatable read`.
 pub fn parse(reader: &mut Reader<'_, '_>) -> ParseResult<&'static str> {
     const MAX_LEVEL_WORDS: usize = 3;
-    let next: Vec<&str> =
-        reader.line().tokens.iter().skip(reader.position()).take(MAX_LEVEL_WORDS).map(|it| it.raw).collect();
+    let next: Vec<&str> = reader
+        .line()
+        .tokens
+        .iter()
+        .skip(reader.position())
+        .take(MAX_LEVEL_WORDS)
+        .map(|it| it.raw)
+        .collect();
     let matches_spaced = |keyword: &str| {
         keyword.split('-').eq(next.iter().copied().take(keyword.split('-').count()))
     };

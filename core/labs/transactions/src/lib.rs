@@ -28,9 +28,9 @@ pub mod columns;
 pub mod database;
 pub mod display;
 pub mod explain;
-pub mod fact;
 pub mod hermitage;
 pub mod history;
+pub mod inspect;
 pub mod invariants;
 pub mod keywords;
 pub mod level;
@@ -43,9 +43,9 @@ pub mod outcome;
 mod read_cost;
 pub mod replica;
 mod serve;
+mod session_clients;
 pub mod spec;
 pub mod step;
-mod terminals;
 pub mod verdict;
 pub mod view_model;
 pub mod workload;
@@ -72,15 +72,15 @@ impl Lab for Process {
     const INFO: &LabInfo = &build::INFO;
     const BUGS: &[(bugs::Bug, &str, &str)] = bugs::BUGS;
     const FORMAT: Formatters<Self> = Formatters {
-        state: fact::describe_state,
-        disk: fact::describe_disk,
+        state: inspect::describe_state,
+        disk: inspect::describe_disk,
         message: display::message,
         message_kind: Message::kind,
-        message_class: Message::form,
+        message_class: Message::class,
         timer: display::timer,
         request: display::request,
         event: display::event,
         trigger: display::trigger,
-        marker: display::mark,
+        marker: display::marker,
     };
 }

@@ -40,7 +40,8 @@ impl Payload for TableApp {
     type State = Rc<ReplicatedTable>;
 
     fn command_bytes(commit: &Rc<CommitRecord>) -> u64 {
-        COMMIT_HEADER_BYTES + commit.rows.iter().map(|(name, _)| name.len() as u64 + VALUE_BYTES).sum::<u64>()
+        COMMIT_HEADER_BYTES
+            + commit.rows.iter().map(|(name, _)| name.len() as u64 + VALUE_BYTES).sum::<u64>()
     }
 
     fn state_bytes(table: &Rc<ReplicatedTable>) -> u64 {
@@ -76,8 +77,8 @@ impl App for TableApp {
                 None => table.rows.remove(name),
             };
         }
-        if let Some((outcome, step)) = &commit.session_step {
-            table.dedup_table.insert(outcome.session.clone(), *step);
+        if let Some((outcome, seq)) = &commit.session_step {
+            table.dedup_table.insert(outcome.session.clone(), *seq);
         }
         commit.clone()
     }

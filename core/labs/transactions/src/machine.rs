@@ -5,7 +5,7 @@ use super::database::Database;
 use super::level::DatabaseProduct;
 use super::log::{TableApp, VALUE_BYTES};
 use super::replica::{self, Replica};
-use super::terminals::Terminals;
+use super::session_clients::SessionClients;
 use super::{DatabaseEvent, Message, Request, Timer};
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
@@ -30,7 +30,7 @@ pub enum Process {
     Clients(Box<WorkloadClients>),
     Replica(Box<Replica>),
     /// The scripted sessions of a replicated database.
-    Terminals(Box<Terminals>),
+    SessionClients(Box<SessionClients>),
 }
 
 #[derive(Clone, Debug)]
@@ -38,7 +38,7 @@ pub enum Config {
     Database(Rc<DatabaseConfig>),
     Clients(Rc<clients::Config>),
     Replica(Rc<replica::Config>),
-    Terminals(Rc<[NodeId]>),
+    SessionClients(Rc<[NodeId]>),
 }
 
 #[derive(Clone, Debug)]
@@ -55,7 +55,7 @@ pub struct DatabaseConfig {
     pub has_workload: bool,
     /// Commit read-only transactions through the log too, in case the leader has been deposed.
     pub log_read_only: bool,
-    pub deadlocks: isolation::DeadlockPolicy,
+    pub deadlock_policy: isolation::DeadlockPolicy,
     pub hybrid_clock: bool,
 }
 
@@ -88,23 +88,23 @@ fn with_group_commit(ctx: &mut Context<'_, Process>, run: impl FnOnce(&mut Conte
     let mut inner = Context::new(ctx.id, ctx.now, &mut *ctx.rng, &mut effects);
     inner.wall = ctx.wall;
     run(&mut inner);
-    let (mut rows, mut fenced): (Option<Vec<_>>, Option<Vec<_>>) = (None, None);
+    let (mut rows, mut after_fence): (Option<Vec<_>>, Option<Vec<_>>) = (None, None);
     for effect in effects {
-        match (effect, &mut fenced) {
-            (Effect::Persist(DatabaseWrite::Rows(CommitBatch(more))), _) => {
-                rows.get_or_insert_default().extend(more);
+        match (effect, &mut after_fence) {
+            (Effect::Persist(DatabaseWrite::Rows(CommitBatch(batch))), _) => {
+                rows.get_or_insert_default().extend(batch);
             }
-            (Effect::Fence, fenced) => _ = fenced.get_or_insert_default(),
-            (effect, Some(fenced)) => fenced.push(effect),
+            (Effect::Fence, after_fence) => _ = after_fence.get_or_insert_default(),
+            (effect, Some(after_fence)) => after_fence.push(effect),
             (effect, None) => replica::emit(effect, ctx),
         }
     }
     match rows {
         Some(rows) => ctx.persist(DatabaseWrite::Rows(CommitBatch(rows))),
-        None if fenced.is_some() => ctx.fence(),
+        None if after_fence.is_some() => ctx.fence(),
         None => {}
     }
-    fenced.into_iter().flatten().for_each(|effect| replica::emit(effect, ctx));
+    after_fence.into_iter().flatten().for_each(|effect| replica::emit(effect, ctx));
 }
 
 impl Machine for Process {
@@ -124,8 +124,8 @@ impl Machine for Process {
             }
             Config::Clients(config) => Self::Clients(Box::new(WorkloadClients::boot(config, ctx))),
             Config::Replica(config) => Self::Replica(Box::new(Replica::boot(config, durable, ctx))),
-            Config::Terminals(replicas) => {
-                Self::Terminals(Box::new(Terminals::new(replicas.clone())))
+            Config::SessionClients(replicas) => {
+                Self::SessionClients(Box::new(SessionClients::new(replicas.clone())))
             }
         }
     }
@@ -146,32 +146,47 @@ impl Machine for Process {
 
     fn step(&mut self, input: Input<Self>, ctx: &mut Context<'_, Self>) {
         match (self, input) {
-            (Self::Database(it), Input::Request { request: Request::Execute(command), .. }) => {
-                with_group_commit(ctx, |ctx| it.on_command(&command, ctx));
-            }
-            (Self::Database(it), Input::Message { from, message: Message::Request(request) }) => {
-                with_group_commit(ctx, |ctx| it.serve(from, &request, ctx));
-            }
-            (Self::Database(_), Input::WriteFailed(_)) => ctx.halt(),
-            (Self::Clients(it), Input::Message { message: Message::Response(response), .. }) => {
-                it.on_response(&response, ctx);
-            }
-            (Self::Clients(it), Input::Timer(timer)) => it.on_timer(timer, ctx),
-            (Self::Replica(it), input) => it.step(input, ctx),
-            (Self::Terminals(it), Input::Request { request: Request::Execute(command), .. }) => {
-                it.on_command(&command, ctx);
+            (
+                Self::Database(database),
+                Input::Request { request: Request::Execute(command), .. },
+            ) => {
+                with_group_commit(ctx, |ctx| database.on_command(&command, ctx));
             }
             (
-                Self::Terminals(it),
-                Input::Message { message: Message::StepAck(session, seq), .. },
-            ) => it.on_ack(&session, seq, ctx),
-            (Self::Terminals(it), Input::Message { message: Message::Redirect(leader), .. }) => {
-                it.on_redirect(leader, ctx);
+                Self::Database(database),
+                Input::Message { from, message: Message::Request(request) },
+            ) => {
+                with_group_commit(ctx, |ctx| database.serve(from, &request, ctx));
             }
-            (Self::Terminals(it), Input::Timer(_)) => it.retransmit(ctx),
+            (Self::Database(_), Input::WriteFailed(_)) => ctx.halt(),
+            (
+                Self::Clients(clients),
+                Input::Message { message: Message::Response(response), .. },
+            ) => {
+                clients.on_response(&response, ctx);
+            }
+            (Self::Clients(clients), Input::Timer(timer)) => clients.on_timer(timer, ctx),
+            (Self::Replica(replica), input) => replica.step(input, ctx),
+            (
+                Self::SessionClients(clients),
+                Input::Request { request: Request::Execute(command), .. },
+            ) => {
+                clients.on_command(&command, ctx);
+            }
+            (
+                Self::SessionClients(clients),
+                Input::Message { message: Message::StepAck { session, seq }, .. },
+            ) => clients.on_ack(&session, seq, ctx),
+            (
+                Self::SessionClients(clients),
+                Input::Message { message: Message::Redirect(leader), .. },
+            ) => {
+                clients.on_redirect(leader, ctx);
+            }
+            (Self::SessionClients(clients), Input::Timer(_)) => clients.retransmit(ctx),
             (Self::Database(_), Input::Message { .. } | Input::Timer(_))
             | (
-                Self::Clients(_) | Self::Terminals(_),
+                Self::Clients(_) | Self::SessionClients(_),
                 Input::Message { .. } | Input::Request { .. } | Input::WriteFailed(_),
             ) => {}
         }
@@ -205,13 +220,13 @@ impl Machine for Process {
             Message::Response(_) => RESPONSE_BYTES,
             Message::Raft(message) => message.bytes(),
             Message::Step(_) => REQUEST_BYTES,
-            Message::StepAck(..) | Message::Redirect(..) => CONTROL_MESSAGE_BYTES,
+            Message::StepAck { .. } | Message::Redirect(..) => CONTROL_MESSAGE_BYTES,
         }
     }
 
     fn message_entries(message: &Message) -> u64 {
         match message {
-            Message::Raft(message) => message.entries(),
+            Message::Raft(message) => message.entry_count(),
             _ => 0,
         }
     }

@@ -22,12 +22,15 @@ pub enum Message {
     Raft(Rc<raft::Message<TableApp>>),
     Step(Rc<StepRequest>),
     /// Acknowledges a completed step.
-    StepAck(Arc<str>, u32),
+    StepAck {
+        session: Arc<str>,
+        seq: u32,
+    },
     /// Names the leader, if known, to the session clients.
     Redirect(Option<NodeId>),
 }
 
-tagged!(Message { 0 Request(a), 1 Response(a), 2 Raft(a), 3 Step(a), 4 StepAck(session, seq), 5 Redirect(a) });
+tagged!(Message { 0 Request(payload), 1 Response(payload), 2 Raft(payload), 3 Step(payload), 4 StepAck { session, seq }, 5 Redirect(payload) });
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct StepRequest {
@@ -48,24 +51,35 @@ pub struct WorkloadRequest {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum WorkloadOp {
-    Read(Arc<str>, bool),
+    Read {
+        row: Arc<str>,
+        for_update: bool,
+    },
     Write(Arc<str>, Assignment),
     /// Carries the transaction's intended change to the sum of all rows.
-    Commit(i64),
+    Commit {
+        expected_delta: i64,
+    },
     /// Reads consecutive rows in key order.
-    Scan(Arc<str>, u32),
+    Scan {
+        start_row: Arc<str>,
+        count: u32,
+    },
     /// Reads the minimum value of all rows.
     Min,
-    Insert(Arc<str>, i64),
+    Insert {
+        row: Arc<str>,
+        value: i64,
+    },
 }
 
 tagged!(WorkloadOp {
-    0 Read(row, for_update),
+    0 Read { row, for_update },
     1 Write(row, assignment),
-    2 Commit(expected_delta),
-    3 Scan(start_row, count),
+    2 Commit { expected_delta },
+    3 Scan { start_row, count },
     4 Min,
-    5 Insert(row, value),
+    5 Insert { row, value },
 });
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -81,14 +95,14 @@ pub struct WorkloadResponse {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum WorkloadReply {
     /// The value read; the minimum if there were several rows.
-    NamedRow(Option<i64>),
+    Value(Option<i64>),
     Done,
     Ended(TxnAttemptOutcome),
     /// The node is not the leader and did nothing. Names the leader, if known.
     Redirect(Option<NodeId>),
 }
 
-tagged!(WorkloadReply { 0 NamedRow(a), 1 Done, 2 Ended(a), 3 Redirect(a) });
+tagged!(WorkloadReply { 0 Value(payload), 1 Done, 2 Ended(payload), 3 Redirect(payload) });
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[repr(u8)]
@@ -122,23 +136,23 @@ impl Message {
             Self::Response(_) => "response",
             Self::Raft(message) => message.kind(),
             Self::Step(_) => "step",
-            Self::StepAck(..) => "step ack",
+            Self::StepAck { .. } => "step ack",
             Self::Redirect(..) => "redirect",
         }
     }
 
     /// The class that determines how the message is drawn.
     #[must_use]
-    pub fn form(&self) -> MessageClass {
+    pub fn class(&self) -> MessageClass {
         match self {
-            Self::Raft(message) => message.form(),
+            Self::Raft(message) => message.message_class(),
             Self::Request(_) | Self::Step(_) => MessageClass::Request,
             Self::Response(response)
                 if response.reply == WorkloadReply::Ended(TxnAttemptOutcome::Aborted) =>
             {
                 MessageClass::Reject
             }
-            Self::Response(_) | Self::StepAck(..) | Self::Redirect(..) => MessageClass::Response,
+            Self::Response(_) | Self::StepAck { .. } | Self::Redirect(..) => MessageClass::Response,
         }
     }
 }
@@ -148,7 +162,7 @@ pub enum Request {
     Execute(SessionCommand),
 }
 
-tagged!(Request { 0 Execute(a) });
+tagged!(Request { 0 Execute(payload) });
 
 /// Workload timers are keyed by client ID. An unreplicated database sets no timers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -160,7 +174,7 @@ pub enum Timer {
     ResendSteps,
 }
 
-tagged!(Timer { 0 NextTxn(a), 1 Retry(a), 2 Timeout(a), 3 Raft(a), 4 ResendSteps });
+tagged!(Timer { 0 NextTxn(payload), 1 Retry(payload), 2 Timeout(payload), 3 Raft(payload), 4 ResendSteps });
 
 #[derive(Clone, Debug)]
 pub enum DatabaseEvent {
@@ -177,7 +191,7 @@ pub enum DatabaseEvent {
     CommitRecovered(Index, Rc<CommitRecord>),
 }
 
-tagged!(DatabaseEvent { 0 Opened(a), 1 StepExecuted(a), 2 WorkloadCommitted(a), 3 AttemptEnded(a), 4 RolledBack(a), 5 Raft(a), 6 CommitRecovered(a, b) });
+tagged!(DatabaseEvent { 0 Opened(payload), 1 StepExecuted(payload), 2 WorkloadCommitted(payload), 3 AttemptEnded(payload), 4 RolledBack(payload), 5 Raft(payload), 6 CommitRecovered(a, b) });
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct SavepointRollback {
@@ -270,17 +284,19 @@ pub struct NamedRow {
 pub enum StepResult {
     Begun,
     Rows(Vec<NamedRow>),
-    Changed(u32),
+    RowsAffected(u32),
     /// Waiting for the named session's transaction.
     Blocked(Arc<str>),
     Failed(StepError),
     /// The transaction committed or rolled back.
-    Ended(bool),
+    Ended {
+        committed: bool,
+    },
     /// A savepoint was set, rolled back to or released.
     Savepoint,
 }
 
-tagged!(StepResult { 0 Begun, 1 Rows(a), 2 Changed(a), 3 Blocked(a), 4 Failed(a), 5 Ended(committed), 6 Savepoint });
+tagged!(StepResult { 0 Begun, 1 Rows(payload), 2 RowsAffected(payload), 3 Blocked(payload), 4 Failed(payload), 5 Ended { committed }, 6 Savepoint });
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub enum StepError {
@@ -312,11 +328,11 @@ pub enum StepError {
 }
 
 tagged!(StepError {
-    0 ConcurrentUpdate(a),
+    0 ConcurrentUpdate(payload),
     1 SerializationFailure,
     2 Deadlock,
     3 DuplicateKey,
-    4 Locked(a),
+    4 Locked(payload),
     5 Aborted,
     6 NoTransaction,
     7 AlreadyInTransaction,
@@ -324,8 +340,8 @@ tagged!(StepError {
     9 ConnectionLost,
     10 UnsupportedLevel,
     11 NoSavepoint,
-    12 Wounded(a),
-    13 Died(a),
+    12 Wounded(payload),
+    13 Died(payload),
     14 ReadOnly,
     15 NoSnapshot,
     16 WrongTimestampKind,

@@ -60,23 +60,27 @@ impl DatabaseMetrics {
     /// A counter for one session, or for the whole database.
     fn count(&self, keyword: &str, session: Option<&str>) -> Option<u64> {
         let is_selected = |name: &str| session.is_none_or(|session| session == name);
-        let ended = |status: TransactionStatus| {
+        let count_with_status = |status: TransactionStatus| {
             let selected = self.history.transactions.iter().filter(|it| is_selected(&it.session));
             selected.filter(|it| it.status == status).count() as u64
         };
         let steps = || self.history.steps.iter().filter(|step| is_selected(&step.outcome.session));
-        let workload_share = |count: u64| if session.is_none() { count } else { 0 };
+        let workload_count = |count: u64| if session.is_none() { count } else { 0 };
         let WorkloadMetrics { committed, aborted, timed_out, .. } = self.workload;
         Some(match keyword {
-            "commits" => ended(TransactionStatus::Committed) + workload_share(committed),
-            "aborts" => ended(TransactionStatus::Aborted) + workload_share(aborted + timed_out),
+            "commits" => {
+                count_with_status(TransactionStatus::Committed) + workload_count(committed)
+            }
+            "aborts" => {
+                count_with_status(TransactionStatus::Aborted) + workload_count(aborted + timed_out)
+            }
             "forced-aborts" => {
                 // Statements of an already aborted transaction do not count again.
                 let already_aborted =
                     |result: &StepResult| matches!(result, StepResult::Failed(StepError::Aborted));
                 let aborts_txn = |it: &StepOutcome| it.aborts_txn && !already_aborted(&it.result);
                 steps().filter(|step| aborts_txn(&step.outcome)).count() as u64
-                    + workload_share(aborted)
+                    + workload_count(aborted)
             }
             "lock-waits" => steps().filter(|step| !step.blocked_by.is_empty()).count() as u64,
             _ => return None,
@@ -116,15 +120,15 @@ impl MetricsCollector for DatabaseMetrics {
         match event {
             // A paused leader may open the database after its successor has.
             DatabaseEvent::Opened(rows) if *term < self.term => {
-                *epoch = self.history.open_deposed(rows);
+                *epoch = self.history.record_deposed_open(rows);
                 return;
             }
             DatabaseEvent::Opened(_) => {
                 (self.primary, self.term, self.is_down) = (Some(node), *term, false);
-                *epoch = self.history.open_count + 1;
+                *epoch = self.history.epoch_count + 1;
             }
-            DatabaseEvent::Raft(raft::RaftEvent::RoleChanged { term: new, .. }) => {
-                *term = *new;
+            DatabaseEvent::Raft(raft::RaftEvent::RoleChanged { term: new_term, .. }) => {
+                *term = *new_term;
                 self.primary.take_if(|_| is_primary);
             }
             // The leader reports everything that waited for these entries in the same step.
@@ -138,19 +142,19 @@ impl MetricsCollector for DatabaseMetrics {
                 return;
             }
             DatabaseEvent::StepExecuted(outcome) if !is_primary => {
-                return self.history.step_deposed((at, seq), *epoch, outcome);
+                return self.history.record_deposed_step((at, seq), *epoch, outcome);
             }
             _ => {}
         }
         self.workload.record(at, event, common);
         if let DatabaseEvent::CommitRecovered(_, commit) = event
             && commit.session_step.is_none()
-            && self.history.open_count > 0
+            && self.history.epoch_count > 0
         {
             self.workload.committed += 1;
         }
-        let found_new = self.checker.record(event);
-        if !self.history.record(at, seq, event) && !found_new {
+        let found_new_anomaly = self.checker.record(event);
+        if !self.history.record(at, seq, event) && !found_new_anomaly {
             return;
         }
         self.record_data_loss(seq);
@@ -170,8 +174,8 @@ impl MetricsCollector for DatabaseMetrics {
         now: Time,
     ) -> Option<Number> {
         if keyword == "anomalies" {
-            let all = clusters.clone().map(|metrics| metrics.verdict.findings.len() as u64);
-            return Some(Number::count(all.sum()));
+            let per_cluster = clusters.clone().map(|metrics| metrics.verdict.findings.len() as u64);
+            return Some(Number::count(per_cluster.sum()));
         }
         if keyword == "drift" && clusters.clone().any(|metrics| metrics.workload.is_active()) {
             let drift =
@@ -179,8 +183,8 @@ impl MetricsCollector for DatabaseMetrics {
             return Some(Number::count(clusters.clone().map(drift).sum()));
         }
         if keyword == "total" {
-            let all = clusters.clone().map(|metrics| metrics.history.total);
-            return Some(signed_count(all.fold(0, i64::saturating_add)));
+            let per_cluster = clusters.clone().map(|metrics| metrics.history.total);
+            return Some(signed_count(per_cluster.fold(0, i64::saturating_add)));
         }
         if let Some(number) = workload_metrics::metric(
             keyword,
@@ -189,14 +193,15 @@ impl MetricsCollector for DatabaseMetrics {
         ) {
             return Some(number);
         }
-        let all: Option<Vec<u64>> =
+        let per_cluster: Option<Vec<u64>> =
             clusters.clone().map(|metrics| metrics.count(keyword, None)).collect();
-        Some(Number::count(all?.iter().sum()))
+        Some(Number::count(per_cluster?.iter().sum()))
     }
 
     fn vacuous_reason(&self, keyword: &str) -> Option<&'static str> {
-        let is_timed = matches!(keyword, "latency" | "p50" | "p99") && self.workload.committed == 0;
-        is_timed.then_some("no client transaction committed")
+        let lacks_samples =
+            matches!(keyword, "latency" | "p50" | "p99") && self.workload.committed == 0;
+        lacks_samples.then_some("no client transaction committed")
     }
 
     fn attempt_outcome(event: &DatabaseEvent) -> Option<AttemptOutcome> {
@@ -219,9 +224,8 @@ impl MetricsCollector for DatabaseMetrics {
     fn evidence(&self, keyword: &str, _: &CommonMetrics) -> Option<u32> {
         match keyword {
             "anomalies" => self.violations.first().map(|(_, seq)| *seq),
-            "commits" | "aborts" | "forced-aborts" | "lock-waits" | "value" | "last-read" | "total" | "drift" => {
-                self.last_seq
-            }
+            "commits" | "aborts" | "forced-aborts" | "lock-waits" | "value" | "last-read"
+            | "total" | "drift" => self.last_seq,
             _ => None,
         }
     }

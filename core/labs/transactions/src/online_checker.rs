@@ -64,14 +64,14 @@ impl FinishedTxn {
 #[derive(Clone, Debug, Default)]
 pub struct OnlineChecker {
     /// Row names, indexed by key.
-    names: Rc<[Arc<str>]>,
+    row_names: Rc<[Arc<str>]>,
     /// The newest committed version of each row.
     newest: BTreeMap<Key, VersionId>,
     /// Versions whose reader committed before their writer finished.
     dirty_reads: BTreeSet<VersionId>,
-    open: BTreeMap<TransactionId, Vec<AccessKind>>,
+    open_txns: BTreeMap<TransactionId, Vec<AccessKind>>,
     window: VecDeque<Rc<FinishedTxn>>,
-    checks: u32,
+    check_count: u32,
     findings: Vec<AnomalyFinding>,
     violated_levels: Vec<Level>,
 }
@@ -82,9 +82,9 @@ impl OnlineChecker {
         match event {
             DatabaseEvent::Opened(rows) => {
                 // Open transactions are lost and version IDs restart.
-                self.names = rows.iter().map(|row| row.row.clone()).collect();
+                self.row_names = rows.iter().map(|row| row.row.clone()).collect();
                 self.newest = (0..).zip(rows.iter()).map(|(key, it)| (key, it.version)).collect();
-                (self.dirty_reads, self.open) = (BTreeSet::new(), BTreeMap::new());
+                (self.dirty_reads, self.open_txns) = (BTreeSet::new(), BTreeMap::new());
                 self.window.clear();
                 false
             }
@@ -99,12 +99,12 @@ impl OnlineChecker {
 
     #[must_use]
     pub fn is_over_budget(&self) -> bool {
-        self.checks > MAX_CHECKS
+        self.check_count > MAX_CHECKS
     }
 
     pub(super) fn merge_into(&self, mut verdict: IsolationVerdict) -> IsolationVerdict {
         for finding in &self.findings {
-            if !verdict.findings.iter().any(|known| known.phenomenon == finding.phenomenon) {
+            if !verdict.findings.iter().any(|existing| existing.phenomenon == finding.phenomenon) {
                 verdict.findings.push(finding.clone());
             }
         }
@@ -118,11 +118,11 @@ impl OnlineChecker {
 
     fn ingest(&mut self, access_log: &AccessLog) -> bool {
         for access in &access_log.accesses {
-            self.open.entry(access.txn).or_default().push(access.kind.clone());
+            self.open_txns.entry(access.txn).or_default().push(access.kind.clone());
         }
         let mut found_new = false;
         for (id, is_committed) in &access_log.ended {
-            let accesses = self.open.remove(id).unwrap_or_default();
+            let accesses = self.open_txns.remove(id).unwrap_or_default();
             let txn = FinishedTxn { is_committed: *is_committed, accesses };
             let is_suspect = self.may_close_cycle(&txn);
             self.window.push_back(Rc::new(txn));
@@ -130,7 +130,7 @@ impl OnlineChecker {
                 self.window.pop_front();
             }
             if is_suspect && !self.is_over_budget() {
-                self.checks += 1;
+                self.check_count += 1;
                 found_new |= self.check_window();
             }
         }
@@ -164,48 +164,60 @@ impl OnlineChecker {
 
     /// Returns true on a new anomaly or violated level.
     fn check_window(&mut self) -> bool {
-        let (mut symbols, names) = (SymbolTable::default(), &self.names);
-        let name = |key: Key| usize::try_from(key).ok().and_then(|at| names.get(at));
+        let (mut symbols, row_names) = (SymbolTable::default(), &self.row_names);
+        let name = |key: Key| usize::try_from(key).ok().and_then(|index| row_names.get(index));
         let row = |symbols: &mut SymbolTable, key: Key| match name(key) {
             Some(name) => symbols.intern(name),
             None => symbols.intern(&alloc::format!("row {}", key + 1)),
         };
         let (mut versions, mut predicate_reads) = (Vec::new(), Vec::new());
-        let mut known: BTreeSet<VersionId> = BTreeSet::new();
-        for (by, txn) in (0..).zip(&self.window) {
+        let mut known_versions: BTreeSet<VersionId> = BTreeSet::new();
+        for (txn_index, txn) in (0..).zip(&self.window) {
             for access in &txn.accesses {
-                let AccessKind::Write(key, number, value) = access else { continue };
-                let (key, number, by) = (row(&mut symbols, *key), *number, Some(by));
+                let AccessKind::Write(key, version_id, value) = access else { continue };
+                let (key, version_id, txn_index) =
+                    (row(&mut symbols, *key), *version_id, Some(txn_index));
                 let value = value.map_or(ABSENT, |value| symbols.intern(&value.to_string()));
-                let is_retained = !txn.rolled_back(number);
-                versions.push(Version { writer: by, key, number, value, is_retained });
-                known.insert(number);
+                let is_retained = !txn.rolled_back(version_id);
+                versions.push(Version {
+                    writer: txn_index,
+                    key,
+                    number: version_id,
+                    value,
+                    is_retained,
+                });
+                known_versions.insert(version_id);
             }
         }
         let matches = |_: Symbol, _: Symbol| true;
-        for (by, txn) in (0..).zip(&self.window) {
+        for (txn_index, txn) in (0..).zip(&self.window) {
             for statement in txn.reads() {
-                let mut seen = Vec::new();
-                for (key, number) in statement {
+                let mut visible = Vec::new();
+                for (key, version_id) in statement {
                     let key = row(&mut symbols, key);
-                    if known.insert(number) {
+                    if known_versions.insert(version_id) {
                         // The writer is outside the window.
                         let value = symbols.intern("an older value");
                         versions.push(Version {
                             writer: None,
                             key,
-                            number,
+                            number: version_id,
                             value,
                             is_retained: true,
                         });
                     }
-                    seen.push((key, number));
+                    visible.push((key, version_id));
                 }
-                let keys = Some(seen.iter().map(|(key, _)| *key).collect());
-                predicate_reads.push(StatementRead { reader: by, keys, predicate: matches, seen });
+                let keys = Some(visible.iter().map(|(key, _)| *key).collect());
+                predicate_reads.push(StatementRead {
+                    reader: txn_index,
+                    keys,
+                    predicate: matches,
+                    visible,
+                });
             }
         }
-        let all = (1..).zip(&self.window).map(|(index, txn)| Transaction {
+        let transactions = (1..).zip(&self.window).map(|(index, txn)| Transaction {
             client: ABSENT,
             call_time: index,
             return_time: OPEN,
@@ -213,7 +225,7 @@ impl OnlineChecker {
             accesses: Vec::new(),
             display_id: index,
         });
-        let history = TxnHistory { transactions: all.collect(), symbols };
+        let history = TxnHistory { transactions: transactions.collect(), symbols };
         let report = check_exact(&history, &versions, &predicate_reads);
         let (weakest, stronger) = report.violated_levels();
         let mut found_new = false;
@@ -223,11 +235,11 @@ impl OnlineChecker {
                 found_new = true;
             }
         }
-        let writes = |at: u32| versions.iter().any(|version| version.writer == Some(at));
-        for mut finding in classify_anomalies(&writes, report.anomalies) {
-            if !self.findings.iter().any(|known| known.phenomenon == finding.phenomenon) {
+        let has_writes = |index: u32| versions.iter().any(|version| version.writer == Some(index));
+        for mut finding in classify_anomalies(&has_writes, report.anomalies) {
+            if !self.findings.iter().any(|existing| existing.phenomenon == finding.phenomenon) {
                 // Workload transactions are not displayed, so edges cannot refer to them.
-                finding.links.clear();
+                finding.edges.clear();
                 self.findings.push(finding);
                 found_new = true;
             }

@@ -1,7 +1,7 @@
 //! Summarizes interleavings so that they can be grouped by outcome.
 
-use super::fact::DatabaseView;
 use super::history::TransactionStatus;
+use super::inspect::DatabaseView;
 use super::step::SessionStep;
 use super::verdict::AnomalyFinding;
 use alloc::format;
@@ -20,13 +20,15 @@ pub struct InterleavingOutcome {
 impl InterleavingOutcome {
     #[must_use]
     pub fn new(db: &DatabaseView) -> Self {
-        let rolled_back = |at: usize| {
-            db.steps.iter().any(|it| it.transaction == Some(at) && it.step == SessionStep::Abort)
+        let rolled_back = |index: usize| {
+            db.steps.iter().any(|it| it.transaction == Some(index) && it.step == SessionStep::Abort)
         };
         let names_with_status = |status: TransactionStatus| {
-            let all = db.transactions.iter().enumerate().filter(|(_, it)| it.status == status);
-            let mut names: Vec<String> =
-                all.filter(|(at, _)| !rolled_back(*at)).map(|(_, it)| it.name.clone()).collect();
+            let txns = db.transactions.iter().enumerate().filter(|(_, it)| it.status == status);
+            let mut names: Vec<String> = txns
+                .filter(|(index, _)| !rolled_back(*index))
+                .map(|(_, it)| it.name.clone())
+                .collect();
             names.sort();
             names
         };
@@ -67,7 +69,7 @@ pub struct OutcomeTally {
 
 impl OutcomeTally {
     pub fn add(&mut self, outcome: InterleavingOutcome, interleaving: u64) {
-        match self.entries.iter_mut().find(|(known, ..)| *known == outcome) {
+        match self.entries.iter_mut().find(|(existing, ..)| *existing == outcome) {
             Some((_, count, _)) => *count += 1,
             None => self.entries.push((outcome, 1, interleaving)),
         }

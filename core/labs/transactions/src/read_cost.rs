@@ -10,7 +10,7 @@ impl ReadAttribution<DatabaseEvent> for Process {
             | Message::Response(_)
             | Message::Raft(_)
             | Message::Step(_)
-            | Message::StepAck(..)
+            | Message::StepAck { .. }
             | Message::Redirect(_) => MessageRole::Other,
         }
     }

@@ -94,7 +94,7 @@ impl Embeds<raft::Node<TableApp>> for crate::Process {
 
 impl Replica {
     pub(super) fn boot(config: &Config, durable: &DatabaseDisk, ctx: Ctx<'_, '_>) -> Self {
-        let node = ctx.within(|inner| raft::Node::start(&config.raft, &durable.log, inner));
+        let node = ctx.run_embedded(|inner| raft::Node::start(&config.raft, &durable.log, inner));
         let log = raft::Replica::new(node, Rc::<ReplicatedTable>::default(), ());
         let mut replica = Self {
             db_config: config.db_config.clone(),
@@ -132,7 +132,7 @@ impl Replica {
         self.log.node_mut().begin_batch();
         match input {
             Input::Message { from, message: Message::Raft(message) } => {
-                ctx.within(|inner| self.log.node_mut().receive(from, &message, inner));
+                ctx.run_embedded(|inner| self.log.node_mut().receive(from, &message, inner));
             }
             Input::Message { from, message: Message::Request(request) } => {
                 self.on_request(from, &request, ctx);
@@ -141,7 +141,7 @@ impl Replica {
                 self.on_step(from, &request, ctx);
             }
             Input::Timer(Timer::Raft(timer)) => {
-                ctx.within(|inner| self.log.node_mut().on_timer(timer, inner));
+                ctx.run_embedded(|inner| self.log.node_mut().on_timer(timer, inner));
             }
             // The disk state is now unknown; only recovery can determine it.
             Input::WriteFailed(_) => return ctx.halt(),
@@ -181,17 +181,19 @@ impl Replica {
         let Some(leader_state) = &mut self.leader_state else {
             return ctx.send(from, Message::Redirect(leader));
         };
-        let duplicate =
-            leader_state.latest_steps.get(session).filter(|latest| latest.seq >= *seq);
+        let duplicate = leader_state.latest_steps.get(session).filter(|latest| latest.seq >= *seq);
         if is_committed || duplicate.is_some_and(|latest| latest.is_acknowledged) {
-            return ctx.send(from, Message::StepAck(session.clone(), *seq));
+            return ctx.send(from, Message::StepAck { session: session.clone(), seq: *seq });
         }
         if duplicate.is_some() {
             // The step is waiting for a lock or for replication. Confirm that this node is the
             // leader, so that the client does not try another.
             ctx.send(from, Message::Redirect(Some(ctx.id)));
         } else {
-            leader_state.latest_steps.insert(session.clone(), LatestStep { sender: from, seq: *seq, is_acknowledged: false });
+            leader_state.latest_steps.insert(
+                session.clone(),
+                LatestStep { sender: from, seq: *seq, is_acknowledged: false },
+            );
             let command = SessionCommand { session: session.clone(), step: step.clone() };
             self.with_database(ctx, |database, ctx| {
                 if *seq == 1 {
@@ -210,15 +212,16 @@ impl Replica {
         inner.wall = ctx.wall;
         run(&mut leader_state.database, &mut inner);
         let mut must_defer = false;
-        let mut rest: VecDeque<Effect<Process>> = effects.into();
-        while let Some(effect) = rest.pop_front() {
+        let mut remaining: VecDeque<Effect<Process>> = effects.into();
+        while let Some(effect) = remaining.pop_front() {
             match effect {
                 Effect::Persist(DatabaseWrite::Rows(CommitBatch(rows))) => {
                     let session_step =
-                        rest.iter().find_map(|effect| leader_state.commit_step(effect));
+                        remaining.iter().find_map(|effect| leader_state.commit_step(effect));
                     let commit = Rc::new(CommitRecord { rows, session_step });
-                    let proposed =
-                        ctx.within(|inner| self.log.node_mut().propose(Vec::from([commit]), inner));
+                    let proposed = ctx.run_embedded(|inner| {
+                        self.log.node_mut().propose(Vec::from([commit]), inner)
+                    });
                     // The engine has a commit that the log rejected. Drop the engine so that it is
                     // reopened.
                     let Ok(EntryId { index, .. }) = proposed else { return };
@@ -264,15 +267,15 @@ impl Replica {
         } else if is_leader && self.applied_term == term {
             self.open_database(ctx);
         }
-        ctx.within(|inner| self.log.maybe_compact(SNAPSHOT_THRESHOLD_BYTES, inner));
-        ctx.within(|inner| self.log.node_mut().end_batch(inner));
+        ctx.run_embedded(|inner| self.log.maybe_compact(SNAPSHOT_THRESHOLD_BYTES, inner));
+        ctx.run_embedded(|inner| self.log.node_mut().end_batch(inner));
     }
 
     /// Requires an applied entry of the current term, so that the table contains every earlier
     /// commit.
     fn open_database(&mut self, ctx: Ctx<'_, '_>) {
         let ReplicatedTable { rows, initialized, .. } = &**self.log.state();
-        let deferred = DatabaseDisk {
+        let disk = DatabaseDisk {
             rows: rows.clone(),
             initialized: *initialized,
             ..DatabaseDisk::default()
@@ -280,11 +283,16 @@ impl Replica {
         let mut effects = Vec::new();
         let mut inner = Context::new(ctx.id, ctx.now, &mut *ctx.rng, &mut effects);
         inner.wall = ctx.wall;
-        let database = Database::boot(&self.db_config, &deferred, &mut inner);
-        let (term, last_seq) = (self.raft().term(), self.log.applied());
+        let database = Database::boot(&self.db_config, &disk, &mut inner);
+        let (term, applied_index) = (self.raft().term(), self.log.applied());
         let (deferred, latest_steps) = (VecDeque::new(), BTreeMap::new());
-        self.leader_state =
-            Some(LeaderState { term, database, last_proposed: last_seq, deferred, latest_steps });
+        self.leader_state = Some(LeaderState {
+            term,
+            database,
+            last_proposed: applied_index,
+            deferred,
+            latest_steps,
+        });
         self.with_database(ctx, |_, inner| {
             for effect in effects {
                 match effect {
@@ -303,12 +311,12 @@ impl LeaderState {
             return None;
         };
         let LatestStep { seq, .. } = self.latest_steps.get(&outcome.session)?;
-        (outcome.result == StepResult::Ended(true)).then(|| (outcome.clone(), *seq))
+        (outcome.result == StepResult::Ended { committed: true }).then(|| (outcome.clone(), *seq))
     }
 
     /// Emits an effect, and remembers acknowledgements so that they can be repeated.
     fn emit(&mut self, effect: Effect<Process>, ctx: Ctx<'_, '_>) {
-        if let Effect::Send { message: Message::StepAck(session, seq), .. } = &effect
+        if let Effect::Send { message: Message::StepAck { session, seq }, .. } = &effect
             && let Some(latest) = self.latest_steps.get_mut(session)
         {
             latest.is_acknowledged = latest.seq == *seq;
@@ -325,7 +333,7 @@ impl LeaderState {
             return None;
         }
         let LatestStep { sender, seq, .. } = self.latest_steps.get(&outcome.session)?;
-        let message = Message::StepAck(outcome.session.clone(), *seq);
+        let message = Message::StepAck { session: outcome.session.clone(), seq: *seq };
         Some(Effect::Send { to: *sender, message })
     }
 }

@@ -32,32 +32,34 @@ impl Database {
         let WorkloadRequest { client, attempt, step, op } = request;
         let client_key = (from, *client);
         let previous = self.clients.get(&client_key).map(|connection| connection.last_request);
-        let is_stale = |(last, _): RequestId| (attempt.wrapping_sub(last) as i32) < 0;
+        let is_stale =
+            |(last_attempt, _): RequestId| (attempt.wrapping_sub(last_attempt) as i32) < 0;
         if previous.is_some_and(|last| is_stale(last) || last.0 == *attempt && last.1 >= *step) {
             // A duplicate, or part of an abandoned attempt.
             return;
         }
         if *step == 0 {
             // A new attempt aborts the client's previous transaction.
-            if let Some(open) = self.clients.get(&client_key).and_then(|connection| connection.txn)
+            if let Some(open_txn) =
+                self.clients.get(&client_key).and_then(|connection| connection.txn)
             {
-                self.engine.abort(open);
-                self.record_end(open, false);
+                self.engine.abort(open_txn);
+                self.record_end(open_txn, false);
             }
             let id = self.engine.begin(self.level);
-            let first = self
+            let first_attempt = self
                 .clients
                 .get(&client_key)
                 .and_then(|connection| connection.first_attempt)
                 .unwrap_or(id);
-            self.engine.inherit_age(id, first);
+            self.engine.inherit_age(id, first_attempt);
             self.client_ids.insert(id, *client);
             self.clients.insert(
                 client_key,
                 ClientConnection {
                     last_request: (*attempt, 0),
                     txn: Some(id),
-                    first_attempt: Some(first),
+                    first_attempt: Some(first_attempt),
                 },
             );
         }
@@ -66,12 +68,17 @@ impl Database {
             self.clients.get_mut(&client_key).filter(|it| it.last_request.0 == *attempt)
         else {
             // This may be a duplicate of a commit that succeeded before the database reopened.
-            let end = if matches!(op, WorkloadOp::Commit(_)) {
+            let outcome = if matches!(op, WorkloadOp::Commit { .. }) {
                 TxnAttemptOutcome::Unknown
             } else {
                 TxnAttemptOutcome::Aborted
             };
-            return self.send_reply(client_key, (*attempt, *step), WorkloadReply::Ended(end), ctx);
+            return self.send_reply(
+                client_key,
+                (*attempt, *step),
+                WorkloadReply::Ended(outcome),
+                ctx,
+            );
         };
         connection.last_request.1 = *step;
         let Some(id) = connection.txn else {
@@ -83,34 +90,34 @@ impl Database {
             );
         };
         let statement = match op {
-            WorkloadOp::Commit(_) => None,
+            WorkloadOp::Commit { .. } => None,
             WorkloadOp::Min => Some(Statement::Read(Filter::All)),
-            WorkloadOp::Scan(row, count) => {
-                self.intern_key(row).map(|key| Statement::Read(Filter::Range(key, *count)))
-            }
-            WorkloadOp::Insert(row, value) => {
+            WorkloadOp::Scan { start_row: row, count } => self
+                .intern_key(row)
+                .map(|key| Statement::Read(Filter::Range { first: key, count: *count })),
+            WorkloadOp::Insert { row, value } => {
                 self.intern_key(row).map(|key| Statement::Insert(key, *value))
             }
-            WorkloadOp::Read(row, false) => {
+            WorkloadOp::Read { row, for_update: false } => {
                 self.intern_key(row).map(|key| Statement::Read(Filter::Key(key)))
             }
-            WorkloadOp::Read(row, true) => {
+            WorkloadOp::Read { row, for_update: true } => {
                 self.intern_key(row).map(|key| Statement::Lock(Filter::Key(key), WaitPolicy::Wait))
             }
-            WorkloadOp::Write(row, change) => {
-                self.intern_key(row).map(|key| Statement::Update(Filter::Key(key), *change))
+            WorkloadOp::Write(row, assignment) => {
+                self.intern_key(row).map(|key| Statement::Update(Filter::Key(key), *assignment))
             }
         };
         let result = match (op, statement) {
-            (WorkloadOp::Commit(_), _) => self.engine.commit(id),
+            (WorkloadOp::Commit { .. }, _) => self.engine.commit(id),
             (_, Some(statement)) => self.engine.execute(id, statement),
             // The row limit is reached.
-            (_, None) => StatementStatus::Failed(TxnError::Busy),
+            (_, None) => StatementStatus::Failed(TxnError::InvalidState),
         };
         match (op, result) {
             (
-                WorkloadOp::Commit(expected_delta),
-                StatementStatus::Done(StatementOutput::Ended(true)),
+                WorkloadOp::Commit { expected_delta },
+                StatementStatus::Done(StatementOutput::Ended { committed: true }),
             ) => {
                 self.commit(client_key, id, *expected_delta, ctx);
             }
@@ -132,10 +139,10 @@ impl Database {
         let reply = match result {
             StatementStatus::Blocked(_) => return,
             StatementStatus::Done(StatementOutput::Rows(rows)) => {
-                WorkloadReply::NamedRow(rows.iter().map(|(_, value)| *value).min())
+                WorkloadReply::Value(rows.iter().map(|(_, value)| *value).min())
             }
-            StatementStatus::Done(StatementOutput::Changed(_)) => WorkloadReply::Done,
-            StatementStatus::Done(StatementOutput::Ended(_) | StatementOutput::Savepoint)
+            StatementStatus::Done(StatementOutput::RowsAffected(_)) => WorkloadReply::Done,
+            StatementStatus::Done(StatementOutput::Ended { .. } | StatementOutput::Savepoint)
             | StatementStatus::Failed(_) => WorkloadReply::Ended(TxnAttemptOutcome::Aborted),
         };
         let mut conflict = ConflictDetail::default();

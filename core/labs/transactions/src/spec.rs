@@ -9,7 +9,7 @@ use alloc::vec::Vec;
 use shardlab_base::Duration;
 use shardlab_base::text::KeywordDoc;
 use shardlab_base::text::quantity::{Quantity, Unit};
-use shardlab_base::text::reader::{ParseResult, Reader, range};
+use shardlab_base::text::reader::{ParseResult, Reader, parse_range};
 use shardlab_isolation::{DeadlockPolicy, IsolationLevel};
 use shardlab_raft as raft;
 
@@ -33,7 +33,7 @@ pub struct Spec {
     pub replicas: u32,
     /// Bounds of the randomized Raft election timeout.
     pub election_timeout: (Duration, Duration),
-    pub deadlocks: DeadlockPolicy,
+    pub deadlock_policy: DeadlockPolicy,
     /// Timestamps come from a hybrid logical clock instead of an oracle.
     pub hybrid_clock: bool,
 }
@@ -47,7 +47,7 @@ impl Default for Spec {
             rows: Vec::new(),
             workload: None,
             replicas: 1,
-            deadlocks: DeadlockPolicy::Detect,
+            deadlock_policy: DeadlockPolicy::Detect,
             hybrid_clock: false,
             election_timeout: raft::Config::default().election_timeout,
         }
@@ -62,21 +62,24 @@ impl Spec {
                 return reader.expected_next("a database product such as `mysql`");
             };
             let name = if token.raw == "postgresql" { "postgres" } else { token.raw };
-            let Some((product, _)) = PRODUCTS.iter().find(|(_, (word, _))| *word == name) else {
-                let words: Vec<KeywordDoc> = PRODUCTS.iter().map(|(_, entry)| *entry).collect();
-                return reader.unknown("database product", token, &words);
+            let Some((product, _)) = PRODUCTS.iter().find(|(_, (keyword, _))| *keyword == name)
+            else {
+                let keywords: Vec<KeywordDoc> = PRODUCTS.iter().map(|(_, entry)| *entry).collect();
+                return reader.unknown("database product", token, &keywords);
             };
             (self.product, self.level) = (*product, product.default_level());
             if reader.peek().is_none_or(|next| next.raw == ",") {
                 return Ok(());
             }
         }
-        let word = level::parse(reader)?;
-        match self.product.level(word) {
+        let keyword = level::parse(reader)?;
+        match self.product.level(keyword) {
             Some(level) => self.level = level,
             None => {
                 let product_name = self.product.keyword();
-                return reader.fail(format!("`{product_name}` does not support isolation level `{word}`"));
+                return reader.fail(format!(
+                    "`{product_name}` does not support isolation level `{keyword}`"
+                ));
             }
         }
         Ok(())
@@ -85,17 +88,19 @@ impl Spec {
     /// Parses `deadlocks wound-wait`, `timestamps hybrid`, or an isolation level.
     fn parse_policy(&mut self, reader: &mut Reader<'_, '_>) -> ParseResult<()> {
         if reader.accept("deadlocks") {
-            self.deadlocks = match reader.word("`detect`, `wound-wait` or `wait-die`")? {
+            self.deadlock_policy = match reader.word("`detect`, `wound-wait` or `wait-die`")? {
                 "detect" => DeadlockPolicy::Detect,
                 "wound-wait" => DeadlockPolicy::WoundWait,
                 "wait-die" => DeadlockPolicy::WaitDie,
-                word => return reader.fail_not_one_of(word, &["detect", "wound-wait", "wait-die"]),
+                keyword => {
+                    return reader.fail_not_one_of(keyword, &["detect", "wound-wait", "wait-die"]);
+                }
             };
         } else if reader.accept("timestamps") {
             self.hybrid_clock = match reader.word("`oracle` or `hybrid`")? {
                 "oracle" => false,
                 "hybrid" => true,
-                word => return reader.fail_not_one_of(word, &["oracle", "hybrid"]),
+                keyword => return reader.fail_not_one_of(keyword, &["oracle", "hybrid"]),
             };
         } else {
             self.parse_isolation(reader)?;
@@ -133,13 +138,14 @@ impl Spec {
     }
 
     fn parse_election_timeout(&mut self, reader: &mut Reader<'_, '_>) -> ParseResult<()> {
-        let word = reader.word("an election timeout range such as `300ms..600ms`")?;
-        let span = |amount: Quantity| {
+        let text = reader.word("an election timeout range such as `300ms..600ms`")?;
+        let to_duration = |amount: Quantity| {
             let is_valid =
                 amount.unit == Unit::Time && ELECTION_TIMEOUT_MICROS.contains(&amount.millionths);
             is_valid.then_some(Duration(amount.millionths as u64))
         };
-        let bounds = range(word).and_then(|(low, high)| Some((span(low)?, span(high)?)));
+        let bounds =
+            parse_range(text).and_then(|(low, high)| Some((to_duration(low)?, to_duration(high)?)));
         let Some(bounds) = bounds.filter(|(low, high)| low <= high) else {
             return reader.expected("a duration range within `10ms..60s`");
         };
@@ -168,8 +174,8 @@ impl Spec {
         if self.rows.len() + count > MAX_ROWS {
             return reader.fail(format!("a database can have at most {MAX_ROWS} rows"));
         }
-        for at in 1..=count {
-            let name: Arc<str> = format!("r{at}").into();
+        for number in 1..=count {
+            let name: Arc<str> = format!("r{number}").into();
             if self.rows.iter().any(|(other, _)| *other == name) {
                 return reader.fail(format!("duplicate row `{name}`"));
             }
@@ -198,9 +204,9 @@ pub fn parse_row_name(reader: &mut Reader<'_, '_>) -> ParseResult<Arc<str>> {
 const MAX_VALUE: i64 = 1_000_000_000_000;
 
 pub fn parse_value(reader: &mut Reader<'_, '_>) -> ParseResult<i64> {
-    let word = reader.word("an integer")?;
-    match word.parse::<i64>() {
+    let text = reader.word("an integer")?;
+    match text.parse::<i64>() {
         Ok(value) if (-MAX_VALUE..=MAX_VALUE).contains(&value) => Ok(value),
-        _ => reader.fail(format!("expected an integer within ±{MAX_VALUE}, found `{word}`")),
+        _ => reader.fail(format!("expected an integer within ±{MAX_VALUE}, found `{text}`")),
     }
 }

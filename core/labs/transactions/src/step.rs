@@ -36,7 +36,7 @@ pub enum RowPredicate {
     MultipleOf(i64),
 }
 
-tagged!(RowPredicate { 0 All, 1 Named(a), 2 Value(a), 3 MultipleOf(a) });
+tagged!(RowPredicate { 0 All, 1 Named(payload), 2 Value(payload), 3 MultipleOf(payload) });
 
 /// Which snapshot a read-only transaction asks for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -50,18 +50,21 @@ pub enum SnapshotChoice {
     AtTime(u64),
 }
 
-tagged!(SnapshotChoice { 0 Now, 1 Deferrable, 2 AtCommit(a), 3 AtTime(a) });
+tagged!(SnapshotChoice { 0 Now, 1 Deferrable, 2 AtCommit(payload), 3 AtTime(payload) });
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub enum SessionStep {
     /// Optionally overrides the isolation level.
     Begin(Option<&'static str>),
     /// Begins a read-only transaction, optionally overriding the isolation level.
-    ReadOnly(Option<&'static str>, SnapshotChoice),
+    BeginReadOnly(Option<&'static str>, SnapshotChoice),
     /// With a wait policy, reads FOR UPDATE.
     Read(RowPredicate, Option<WaitPolicy>),
     Write(RowPredicate, Assignment),
-    Insert(Arc<str>, i64),
+    Insert {
+        row: Arc<str>,
+        value: i64,
+    },
     Remove(RowPredicate),
     Commit,
     Abort,
@@ -71,17 +74,17 @@ pub enum SessionStep {
 }
 
 tagged!(SessionStep {
-    0 Begin(a),
+    0 Begin(payload),
     1 Read(a, b),
     2 Write(a, b),
-    3 Insert(row, value),
-    4 Remove(a),
+    3 Insert { row, value },
+    4 Remove(payload),
     5 Commit,
     6 Abort,
-    7 Savepoint(a),
-    8 RollbackTo(a),
-    9 Release(a),
-    10 ReadOnly(a, b),
+    7 Savepoint(payload),
+    8 RollbackTo(payload),
+    9 Release(payload),
+    10 BeginReadOnly(a, b),
 });
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -91,8 +94,8 @@ pub struct SessionCommand {
 }
 
 /// Parses the step that starts with `keyword`.
-pub fn parse(word: &str, reader: &mut Reader<'_, '_>) -> ParseResult<SessionStep> {
-    Ok(match word {
+pub fn parse(keyword: &str, reader: &mut Reader<'_, '_>) -> ParseResult<SessionStep> {
+    Ok(match keyword {
         "begin" => parse_begin(reader)?,
         "read" => {
             let rows = parse_rows(reader)?;
@@ -102,7 +105,7 @@ pub fn parse(word: &str, reader: &mut Reader<'_, '_>) -> ParseResult<SessionStep
         "insert" => {
             let name = parse_row_name(reader)?;
             expect_equals(reader, "`insert z = 30`")?;
-            SessionStep::Insert(name, parse_value(reader)?)
+            SessionStep::Insert { row: name, value: parse_value(reader)? }
         }
         "remove" => SessionStep::Remove(parse_rows(reader)?),
         "commit" => SessionStep::Commit,
@@ -121,28 +124,28 @@ pub fn parse(word: &str, reader: &mut Reader<'_, '_>) -> ParseResult<SessionStep
 
 /// Parses a level, `read only`, and `deferrable` or `as of`, all optional.
 fn parse_begin(reader: &mut Reader<'_, '_>) -> ParseResult<SessionStep> {
-    let is_only = |reader: &Reader<'_, '_>| reader.peek_second().is_some_and(|it| it.raw == "only");
-    let has_level = !matches!(reader.peek_text(), "" | "as" | "deferrable") && !is_only(reader);
+    let is_read_only_next =
+        |reader: &Reader<'_, '_>| reader.peek_second().is_some_and(|it| it.raw == "only");
+    let has_level =
+        !matches!(reader.peek_text(), "" | "as" | "deferrable") && !is_read_only_next(reader);
     let level = if has_level { Some(level::parse(reader)?) } else { None };
-    let read_only = is_only(reader) && reader.accept("read") && reader.accept("only");
+    let read_only = is_read_only_next(reader) && reader.accept("read") && reader.accept("only");
     if reader.accept("deferrable") {
-        return Ok(SessionStep::ReadOnly(level, SnapshotChoice::Deferrable));
+        return Ok(SessionStep::BeginReadOnly(level, SnapshotChoice::Deferrable));
     }
     if !reader.accept("as") {
         return Ok(if read_only {
-            SessionStep::ReadOnly(level, SnapshotChoice::Now)
+            SessionStep::BeginReadOnly(level, SnapshotChoice::Now)
         } else {
             SessionStep::Begin(level)
         });
     }
     reader.accept("of");
     let snapshot = match reader.accept("commit") {
-        true => {
-            SnapshotChoice::AtCommit(reader.count("a commit count", 0, u32::MAX.into())?)
-        }
+        true => SnapshotChoice::AtCommit(reader.count("a commit count", 0, u32::MAX.into())?),
         false => SnapshotChoice::AtTime(reader.duration("a time or `commit`")?.0),
     };
-    Ok(SessionStep::ReadOnly(level, snapshot))
+    Ok(SessionStep::BeginReadOnly(level, snapshot))
 }
 
 fn parse_savepoint_name(reader: &mut Reader<'_, '_>) -> ParseResult<Arc<str>> {
@@ -213,8 +216,8 @@ fn parse_lock_clause(reader: &mut Reader<'_, '_>) -> ParseResult<Option<WaitPoli
 /// Parses `x = 11`, `x = x + 5`, `value = value + 10` or `value = 12 where value = 10`.
 fn parse_write(reader: &mut Reader<'_, '_>) -> ParseResult<SessionStep> {
     const EXAMPLE: &str = "`write x = 11` or `write x = x + 5`";
-    let all = reader.accept("value");
-    let (mut rows, word) = match all {
+    let targets_all_rows = reader.accept("value");
+    let (mut rows, target) = match targets_all_rows {
         true => (RowPredicate::All, Arc::from("value")),
         false => {
             let name = parse_row_name(reader)?;
@@ -222,8 +225,8 @@ fn parse_write(reader: &mut Reader<'_, '_>) -> ParseResult<SessionStep> {
         }
     };
     expect_equals(reader, EXAMPLE)?;
-    let relative = reader.accept(&word);
-    let change = match reader.peek_text() {
+    let relative = reader.accept(&target);
+    let assignment = match reader.peek_text() {
         sign @ ("+" | "-") if relative => {
             reader.next_token();
             let delta = parse_value(reader)?;
@@ -232,10 +235,10 @@ fn parse_write(reader: &mut Reader<'_, '_>) -> ParseResult<SessionStep> {
         _ if relative => return reader.expected_next("`+` or `-`"),
         _ => Assignment::To(parse_value(reader)?),
     };
-    if all && reader.accept("where") {
+    if targets_all_rows && reader.accept("where") {
         rows = parse_condition(reader)?;
     }
-    Ok(SessionStep::Write(rows, change))
+    Ok(SessionStep::Write(rows, assignment))
 }
 
 impl RowPredicate {
@@ -258,16 +261,16 @@ impl SessionStep {
         match self {
             Self::Begin(None) => String::from("begin"),
             Self::Begin(Some(level)) => format!("begin {level}"),
-            Self::ReadOnly(level, snapshot) => {
+            Self::BeginReadOnly(level, snapshot) => {
                 let begin = Self::Begin(*level).text();
                 match snapshot {
                     SnapshotChoice::Now => format!("{begin} read only"),
                     SnapshotChoice::Deferrable => format!("{begin} read only deferrable"),
                     SnapshotChoice::AtCommit(commits) => format!("{begin} as of commit {commits}"),
-                    SnapshotChoice::AtTime(at) if at % 1_000 == 0 => {
-                        format!("{begin} as of {}ms", at / 1_000)
+                    SnapshotChoice::AtTime(micros) if micros % 1_000 == 0 => {
+                        format!("{begin} as of {}ms", micros / 1_000)
                     }
-                    SnapshotChoice::AtTime(at) => format!("{begin} as of {at}us"),
+                    SnapshotChoice::AtTime(micros) => format!("{begin} as of {micros}us"),
                 }
             }
             Self::Read(rows, wait_policy) => {
@@ -279,24 +282,24 @@ impl SessionStep {
                 };
                 format!("read {}{clause}", rows.text())
             }
-            Self::Write(rows, change) => {
-                let (name, rest) = match rows {
+            Self::Write(rows, assignment) => {
+                let (name, where_clause) = match rows {
                     RowPredicate::Named(names) => (names.join(" "), String::new()),
                     RowPredicate::All => (String::from("value"), String::new()),
                     RowPredicate::Value(_) | RowPredicate::MultipleOf(_) => {
                         (String::from("value"), format!(" {}", rows.text()))
                     }
                 };
-                let new = match change {
+                let expression = match assignment {
                     Assignment::To(value) => value.to_string(),
                     Assignment::By(delta) if *delta < 0 => {
                         format!("{name} - {}", delta.unsigned_abs())
                     }
                     Assignment::By(delta) => format!("{name} + {delta}"),
                 };
-                format!("write {name} = {new}{rest}")
+                format!("write {name} = {expression}{where_clause}")
             }
-            Self::Insert(name, value) => format!("insert {name} = {value}"),
+            Self::Insert { row: name, value } => format!("insert {name} = {value}"),
             Self::Remove(rows) => format!("remove {}", rows.text()),
             Self::Savepoint(name) => format!("savepoint {name}"),
             Self::RollbackTo(name) => format!("rollback to {name}"),

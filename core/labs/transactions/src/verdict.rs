@@ -37,11 +37,11 @@ pub enum Phenomenon {
     /// G2-item: each transaction read what the other overwrote.
     WriteSkew,
     /// G2-item involving a read-only transaction.
-    ReadOnly,
+    ReadOnlyAnomaly,
     /// G2: write skew through predicate reads.
     PhantomSkew,
     /// A read missed a row that was never deleted.
-    Vanished,
+    VanishedRow,
     Other,
 }
 
@@ -59,9 +59,9 @@ impl Phenomenon {
             Self::Phantom => "phantom",
             Self::LongFork => "long fork",
             Self::WriteSkew => "write skew",
-            Self::ReadOnly => "read-only anomaly",
+            Self::ReadOnlyAnomaly => "read-only anomaly",
             Self::PhantomSkew => "write skew by phantoms",
-            Self::Vanished => "vanished row",
+            Self::VanishedRow => "vanished row",
             Self::Other => "anomaly",
         }
     }
@@ -74,7 +74,7 @@ pub struct AnomalyFinding {
     pub name: &'static str,
     pub rows: Vec<String>,
     /// The dependency cycle or the single forbidden edge, by transaction index.
-    pub links: Vec<DependencyEdge>,
+    pub edges: Vec<DependencyEdge>,
 }
 
 impl AnomalyFinding {
@@ -106,36 +106,46 @@ pub fn check_history(history: &History) -> IsolationVerdict {
         TransactionStatus::Committed => isolation::TxnOutcome::Committed,
         TransactionStatus::Aborted => isolation::TxnOutcome::Aborted,
     };
-    let all = (1..).zip(&history.transactions).map(|(index, it)| isolation::Transaction {
-        client: symbols.intern(&it.session),
-        // Doubling the step indexes places a transaction's end just after its last step.
-        call_time: 2 * it.from,
-        return_time: it.until.map_or(OPEN, |until| 2 * until + 1),
-        outcome: to_outcome(it.status),
-        accesses: Vec::new(),
-        display_id: index,
-    });
-    let all: Vec<isolation::Transaction> = all.collect();
+    let transactions =
+        (1..).zip(&history.transactions).map(|(index, txn)| isolation::Transaction {
+            client: symbols.intern(&txn.session),
+            // Doubling the step indexes places a transaction's end just after its last step.
+            call_time: 2 * txn.start_step,
+            return_time: txn.end_step.map_or(OPEN, |until| 2 * until + 1),
+            outcome: to_outcome(txn.status),
+            accesses: Vec::new(),
+            display_id: index,
+        });
+    let transactions: Vec<isolation::Transaction> = transactions.collect();
     // Maps each symbol back to the row name or the value that it stands for.
     let mut decoded: BTreeMap<Symbol, (Arc<str>, i64)> = BTreeMap::new();
     let mut versions = Vec::new();
-    for (number, version) in (0..).zip(&history.versions) {
+    for (version_id, version) in (0..).zip(&history.versions) {
         let key = symbols.intern(&version.row);
         decoded.entry(key).or_default().0 = version.row.clone();
         let value = version.value.map_or(ABSENT, |value| symbols.intern(&value.to_string()));
         decoded.entry(value).or_default().1 = version.value.unwrap_or_default();
-        let (by, is_retained) = (version.writer, version.rolled_back_at.is_none());
-        versions.push(isolation::Version { writer: by, key, number, value, is_retained });
+        let (txn_index, is_retained) = (version.writer, version.rolled_back_at.is_none());
+        versions.push(isolation::Version {
+            writer: txn_index,
+            key,
+            number: version_id,
+            value,
+            is_retained,
+        });
     }
     let mut predicate_reads = Vec::new();
     for step in &history.steps {
-        let (Some(by), Some(seen)) = (step.transaction, &step.outcome.examined) else { continue };
-        let Some(rows) = predicate_of(&step.outcome.step) else { continue };
-        let index = |(row, number): &(Arc<str>, u64)| {
-            Some((symbols.intern(row), history.version_index(by, *number)? as u64))
+        let (Some(txn_index), Some(seen)) = (step.transaction, &step.outcome.examined) else {
+            continue;
         };
-        let tombstones =
-            history.implicit_tombstones(by).map(|at| (&history.versions[at].row, at as u64));
+        let Some(rows) = predicate_of(&step.outcome.step) else { continue };
+        let resolve_version = |(row, version_id): &(Arc<str>, u64)| {
+            Some((symbols.intern(row), history.version_index(txn_index, *version_id)? as u64))
+        };
+        let tombstones = history
+            .implicit_tombstones(txn_index)
+            .map(|index| (&history.versions[index].row, index as u64));
         let in_scope = |row: &Arc<str>| match &rows {
             RowPredicate::Named(names) => names.contains(row),
             RowPredicate::All | RowPredicate::Value(_) | RowPredicate::MultipleOf(_) => true,
@@ -143,9 +153,9 @@ pub fn check_history(history: &History) -> IsolationVerdict {
         let tombstones: Vec<(&Arc<str>, u64)> = tombstones
             .filter(|(row, _)| in_scope(row) && !seen.iter().any(|(other, _)| other == *row))
             .collect();
-        let mut seen: Vec<_> = seen.iter().filter_map(index).collect();
-        seen.extend(tombstones.into_iter().map(|(row, at)| (symbols.intern(row), at)));
-        let seen = seen.into_iter().collect();
+        let mut seen: Vec<_> = seen.iter().filter_map(resolve_version).collect();
+        seen.extend(tombstones.into_iter().map(|(row, index)| (symbols.intern(row), index)));
+        let visible = seen.into_iter().collect();
         let keys = match &rows {
             RowPredicate::Named(names) => {
                 Some(names.iter().map(|name| symbols.intern(name)).collect())
@@ -153,17 +163,21 @@ pub fn check_history(history: &History) -> IsolationVerdict {
             RowPredicate::All | RowPredicate::Value(_) | RowPredicate::MultipleOf(_) => None,
         };
         predicate_reads.push(StatementRead {
-            reader: by,
+            reader: txn_index,
             keys,
             predicate: matcher(rows, &decoded),
-            seen,
+            visible,
         });
     }
-    let report =
-        check_exact(&TxnHistory { transactions: all, symbols }, &versions, &predicate_reads);
+    let report = check_exact(
+        &TxnHistory { transactions: transactions, symbols },
+        &versions,
+        &predicate_reads,
+    );
     let (weakest, stronger) = report.violated_levels();
     let violated_levels = weakest.into_iter().chain(stronger).collect();
-    let has_writes = |at: u32| history.versions.iter().any(|version| version.writer == Some(at));
+    let has_writes =
+        |index: u32| history.versions.iter().any(|version| version.writer == Some(index));
     let is_realtime =
         |it: &Anomaly| it.name.ends_with("-process") || it.name.ends_with("-realtime");
     let (realtime_cycle, anomalies): (Vec<_>, Vec<_>) =
@@ -177,10 +191,10 @@ pub fn check_history(history: &History) -> IsolationVerdict {
 }
 
 fn describe_realtime_cycle(history: &History, anomaly: &Anomaly) -> String {
-    let name = |at: u32| history.transactions.get(at as usize).map_or("", |it| &*it.session);
-    let edges = anomaly.links.iter().map(|link| {
-        let (from, to, row) = (name(link.from), name(link.to), &link.key);
-        match link.kind {
+    let name = |index: u32| history.transactions.get(index as usize).map_or("", |it| &*it.session);
+    let edges = anomaly.edges.iter().map(|edge| {
+        let (from, to, row) = (name(edge.from), name(edge.to), &edge.key);
+        match edge.kind {
             DependencyKind::WriteWrite => format!("{to} overwrote {from}'s write to {row}"),
             DependencyKind::WriteRead => format!("{to} read {from}'s write to {row}"),
             DependencyKind::ReadWrite | DependencyKind::PredicateReadWrite => {
@@ -197,9 +211,11 @@ pub(super) fn predicate_of(step: &SessionStep) -> Option<RowPredicate> {
         SessionStep::Read(rows, _) | SessionStep::Write(rows, _) | SessionStep::Remove(rows) => {
             Some(rows.clone())
         }
-        SessionStep::Insert(name, _) => Some(RowPredicate::Named(Vec::from([name.clone()]))),
+        SessionStep::Insert { row: name, .. } => {
+            Some(RowPredicate::Named(Vec::from([name.clone()])))
+        }
         SessionStep::Begin(_)
-        | SessionStep::ReadOnly(..)
+        | SessionStep::BeginReadOnly(..)
         | SessionStep::Commit
         | SessionStep::Abort
         | SessionStep::Savepoint(_)
@@ -231,24 +247,26 @@ pub(super) fn classify_anomalies(
     anomalies: Vec<Anomaly>,
 ) -> Vec<AnomalyFinding> {
     let mut findings: Vec<AnomalyFinding> = Vec::new();
-    for Anomaly { name, links, .. } in anomalies {
+    for Anomaly { name, edges, .. } in anomalies {
         // These refine another anomaly and show only in the violated levels.
         if matches!(name, "G-cursor" | "G-monotonic" | "G-MSR" | "predicate-read-miss") {
             continue;
         }
         let mut rows: Vec<String> = Vec::new();
-        for link in links.iter().filter(|link| !link.key.is_empty()) {
-            if !rows.contains(&link.key) {
-                rows.push(link.key.clone());
+        for edge in edges.iter().filter(|edge| !edge.key.is_empty()) {
+            if !rows.contains(&edge.key) {
+                rows.push(edge.key.clone());
             }
         }
         rows.sort();
-        let phenomenon = phenomenon(has_writes, name, &links, rows.len());
-        findings.push(AnomalyFinding { phenomenon, name, rows, links });
+        let phenomenon = phenomenon(has_writes, name, &edges, rows.len());
+        findings.push(AnomalyFinding { phenomenon, name, rows, edges });
     }
-    let lost = findings.iter().find(|it| it.phenomenon == Phenomenon::LostUpdate);
-    let lost = lost.map(|it| it.rows.clone());
-    findings.retain(|it| it.phenomenon != Phenomenon::FuzzyRead || Some(&it.rows) != lost.as_ref());
+    let lost_update = findings.iter().find(|it| it.phenomenon == Phenomenon::LostUpdate);
+    let lost_update_rows = lost_update.map(|it| it.rows.clone());
+    findings.retain(|it| {
+        it.phenomenon != Phenomenon::FuzzyRead || Some(&it.rows) != lost_update_rows.as_ref()
+    });
     findings.sort_by_key(|it| it.phenomenon);
     findings
 }
@@ -256,8 +274,8 @@ pub(super) fn classify_anomalies(
 fn phenomenon(
     has_writes: &dyn Fn(u32) -> bool,
     name: &str,
-    links: &[DependencyEdge],
-    rows: usize,
+    edges: &[DependencyEdge],
+    row_count: usize,
 ) -> Phenomenon {
     match name {
         "G0" => Phenomenon::DirtyWrite,
@@ -265,16 +283,16 @@ fn phenomenon(
         "G1b" => Phenomenon::IntermediateRead,
         "G1c" => Phenomenon::CircularFlow,
         "lost-update" => Phenomenon::LostUpdate,
-        "G-single-item" if rows == 1 => Phenomenon::FuzzyRead,
+        "G-single-item" if row_count == 1 => Phenomenon::FuzzyRead,
         "G-single-item" => Phenomenon::ReadSkew,
         "G-single" => Phenomenon::Phantom,
         "G-nonadjacent" | "G-nonadjacent-item" => Phenomenon::LongFork,
-        "G2" if links.iter().any(|link| link.kind == DependencyKind::PredicateReadWrite) => {
+        "G2" if edges.iter().any(|edge| edge.kind == DependencyKind::PredicateReadWrite) => {
             Phenomenon::PhantomSkew
         }
-        "G2-item" if links.iter().any(|link| !has_writes(link.from)) => Phenomenon::ReadOnly,
+        "G2-item" if edges.iter().any(|edge| !has_writes(edge.from)) => Phenomenon::ReadOnlyAnomaly,
         "G2-item" => Phenomenon::WriteSkew,
-        "unwritten-read" => Phenomenon::Vanished,
+        "unwritten-read" => Phenomenon::VanishedRow,
         _ => Phenomenon::Other,
     }
 }

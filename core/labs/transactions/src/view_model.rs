@@ -4,7 +4,7 @@
 //! still be `Send`.
 
 use crate::Process;
-use crate::fact::{self, DatabaseView};
+use crate::inspect::{self, DatabaseView};
 use crate::workload::TxnWorkload;
 use alloc::vec::Vec;
 use shardlab_runtime::session::Session;
@@ -12,13 +12,13 @@ use shardlab_runtime::session::Session;
 /// The history of one database up to the current time.
 #[must_use]
 pub fn database(session: &Session, cluster: usize) -> Option<DatabaseView> {
-    fact::database(session.cluster_view::<Process>(cluster)?)
+    inspect::database(session.cluster_view::<Process>(cluster)?)
 }
 
 /// The history of every database up to the current time.
 #[must_use]
 pub fn databases(session: &Session) -> Vec<DatabaseView> {
-    session.views::<Process>().filter_map(fact::database).collect()
+    session.views::<Process>().filter_map(inspect::database).collect()
 }
 
 /// Whether any database runs a generated workload.
@@ -30,7 +30,7 @@ pub fn has_workload(session: &Session) -> bool {
 /// The first Zipf exponent that the scenario specifies, in thousandths.
 #[must_use]
 pub fn zipf_exponent(session: &Session) -> Option<u32> {
-    workloads(session).find_map(|workload| workload.zipf)
+    workloads(session).find_map(|workload| workload.zipf_thousandths)
 }
 
 fn workloads(session: &Session) -> impl Iterator<Item = TxnWorkload> {

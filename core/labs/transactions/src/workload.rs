@@ -3,7 +3,7 @@
 use shardlab_base::Duration;
 use shardlab_base::text::KeywordDoc;
 use shardlab_base::text::quantity::Unit;
-use shardlab_base::text::reader::{ParseResult, Reader, range};
+use shardlab_base::text::reader::{ParseResult, Reader, parse_range};
 use shardlab_runtime::client::workload::KeyDistribution;
 
 pub const MAX_CLIENTS: u64 = 500;
@@ -47,15 +47,17 @@ impl TxnKind {
 
 const INCREMENT: KeywordDoc = ("increment", "read a row, then write back its value plus one");
 const ADD: KeywordDoc = ("add", "increment a row in a single update statement");
-const TRANSFER: KeywordDoc =
-    ("transfer", "read two rows and move an amount between them");
+const TRANSFER: KeywordDoc = ("transfer", "read two rows and move an amount between them");
 
 pub const WORKLOADS: &[KeywordDoc] = &[
     INCREMENT,
     ADD,
     TRANSFER,
-    ("sibench", "SIBENCH, where half of the transactions scan for the minimum value and half \
-     update one row"),
+    (
+        "sibench",
+        "SIBENCH, where half of the transactions scan for the minimum value and half \
+     update one row",
+    ),
     ("ycsb", "a YCSB workload from a to f (default a), with one transaction per operation"),
 ];
 
@@ -68,7 +70,7 @@ pub struct TxnWorkload {
     pub for_update: bool,
     pub key_distribution: KeyDistribution,
     /// The exponent given in the scenario, in thousandths.
-    pub zipf: Option<u32>,
+    pub zipf_thousandths: Option<u32>,
     /// Initial and maximum bound of the retry delay.
     pub backoff: (Duration, Duration),
 }
@@ -87,20 +89,21 @@ impl TxnWorkload {
             "sibench" => (TxnKind::Min, Some((TxnKind::Add, 50 * PERCENT))),
             "ycsb" => {
                 let is_named = !matches!(reader.peek_text(), "" | "," | "for");
-                let word = if is_named { reader.word("a YCSB workload from `a` to `f`")? } else { "a" };
-                key_distribution = if word == "d" {
+                let letter =
+                    if is_named { reader.word("a YCSB workload from `a` to `f`")? } else { "a" };
+                key_distribution = if letter == "d" {
                     KeyDistribution::Latest(YCSB_ZIPF_THOUSANDTHS)
                 } else {
                     KeyDistribution::Zipf(YCSB_ZIPF_THOUSANDTHS)
                 };
-                match word {
+                match letter {
                     "a" => (TxnKind::Read, Some((TxnKind::Add, 50 * PERCENT))),
                     "b" => (TxnKind::Read, Some((TxnKind::Add, 5 * PERCENT))),
                     "c" => (TxnKind::Read, None),
                     "d" => (TxnKind::Read, Some((TxnKind::Insert, 5 * PERCENT))),
                     "e" => (TxnKind::Scan, Some((TxnKind::Insert, 5 * PERCENT))),
                     "f" => (TxnKind::Read, Some((TxnKind::Increment, 50 * PERCENT))),
-                    _ => return reader.fail_not_one_of(word, &["a", "b", "c", "d", "e", "f"]),
+                    _ => return reader.fail_not_one_of(letter, &["a", "b", "c", "d", "e", "f"]),
                 }
             }
             _ => return reader.unknown("workload", token, WORKLOADS),
@@ -110,30 +113,39 @@ impl TxnWorkload {
             return reader.expected_next("`update`");
         }
         let backoff = (Duration::ZERO, Duration::ZERO);
-        Ok(Self { clients, txn_kind, secondary, for_update, key_distribution, zipf: None, backoff })
+        Ok(Self {
+            clients,
+            txn_kind,
+            secondary,
+            for_update,
+            key_distribution,
+            zipf_thousandths: None,
+            backoff,
+        })
     }
 
     /// Parses `zipf 0.99` or `backoff 1ms..50ms`. Returns false if neither follows.
     pub fn parse_option(&mut self, reader: &mut Reader<'_, '_>) -> ParseResult<bool> {
         if reader.accept("zipf") {
-            let exponent = reader.amount("a Zipf exponent such as `0.99`", Unit::Plain)? / 1_000;
+            let exponent = reader.amount("a Zipf exponent such as `0.99`", Unit::Unitless)? / 1_000;
             if exponent > MAX_ZIPF_THOUSANDTHS {
                 return reader.expected("a Zipf exponent of at most 5");
             }
             self.key_distribution = KeyDistribution::Zipf(exponent as u32);
-            self.zipf = Some(exponent as u32);
+            self.zipf_thousandths = Some(exponent as u32);
             return Ok(true);
         }
         if !reader.accept("backoff") {
             return Ok(false);
         }
-        let word = reader.word("a backoff range such as `1ms..50ms`")?;
-        let span = |amount: shardlab_base::text::quantity::Quantity| {
+        let text = reader.word("a backoff range such as `1ms..50ms`")?;
+        let to_duration = |amount: shardlab_base::text::quantity::Quantity| {
             let is_valid =
                 amount.unit == Unit::Time && (0..=MAX_BACKOFF_MICROS).contains(&amount.millionths);
             is_valid.then_some(Duration(amount.millionths as u64))
         };
-        let bounds = range(word).and_then(|(low, high)| Some((span(low)?, span(high)?)));
+        let bounds =
+            parse_range(text).and_then(|(low, high)| Some((to_duration(low)?, to_duration(high)?)));
         let Some(backoff) = bounds else {
             return reader.expected("a duration range within `0s..60s`");
         };

@@ -11,7 +11,7 @@ pub struct WorkloadMetrics {
     /// Attempts aborted by the database.
     pub aborted: u64,
     /// The client most recently aborted by a conflict, and that conflict.
-    pub conflict: (u32, ConflictDetail),
+    pub last_conflict: (u32, ConflictDetail),
     /// Attempts abandoned before commit.
     pub timed_out: u64,
     /// Commits whose outcome the client never learned. Not counted as aborts.
@@ -28,23 +28,23 @@ pub struct WorkloadMetrics {
 
 impl WorkloadMetrics {
     pub fn record(&mut self, at: Time, event: &DatabaseEvent, common: &mut CommonMetrics) {
-        let TxnAttempt { client, latency, statements, is_retry, outcome, conflict: reason } =
-            match event {
-                DatabaseEvent::Opened(_) => {
-                    self.tracked_reads_before_open += core::mem::take(&mut self.tracked_reads_since_open);
-                    return;
-                }
-                DatabaseEvent::WorkloadCommitted(commit) => {
-                    self.tracked_reads_since_open = commit.access_log.tracked_reads;
-                    self.committed += 1;
-                    return;
-                }
-                DatabaseEvent::AttemptEnded(attempt) => &**attempt,
-                DatabaseEvent::StepExecuted(_)
-                | DatabaseEvent::RolledBack(_)
-                | DatabaseEvent::Raft(_)
-                | DatabaseEvent::CommitRecovered(..) => return,
-            };
+        let TxnAttempt { client, latency, statements, is_retry, outcome, conflict } = match event {
+            DatabaseEvent::Opened(_) => {
+                self.tracked_reads_before_open +=
+                    core::mem::take(&mut self.tracked_reads_since_open);
+                return;
+            }
+            DatabaseEvent::WorkloadCommitted(commit) => {
+                self.tracked_reads_since_open = commit.access_log.tracked_reads;
+                self.committed += 1;
+                return;
+            }
+            DatabaseEvent::AttemptEnded(attempt) => &**attempt,
+            DatabaseEvent::StepExecuted(_)
+            | DatabaseEvent::RolledBack(_)
+            | DatabaseEvent::Raft(_)
+            | DatabaseEvent::CommitRecovered(..) => return,
+        };
         let statements = u64::from(*statements);
         self.statements += statements;
         self.retries += u64::from(*is_retry);
@@ -65,8 +65,8 @@ impl WorkloadMetrics {
             TxnAttemptOutcome::TimedOut => self.timed_out += 1,
             TxnAttemptOutcome::Aborted => self.aborted += 1,
         }
-        if reason.text.is_some() {
-            self.conflict = (*client, reason.clone());
+        if conflict.text.is_some() {
+            self.last_conflict = (*client, conflict.clone());
         }
         self.wasted_statements += statements;
         bucket.failed += 1;
@@ -90,9 +90,9 @@ pub fn metric<'m>(
 ) -> Option<Number> {
     let sum = |field: fn(&WorkloadMetrics) -> u64| -> u64 { clusters.clone().map(field).sum() };
     let attempts = sum(WorkloadMetrics::attempts);
-    let done = sum(|metrics| metrics.latency.total());
-    let longest = |field: &dyn Fn(&WorkloadMetrics) -> Duration| {
-        (done > 0).then(|| {
+    let acknowledged_commits = sum(|metrics| metrics.latency.total());
+    let max_latency = |field: &dyn Fn(&WorkloadMetrics) -> Duration| {
+        (acknowledged_commits > 0).then(|| {
             Number::time(clusters.clone().map(|metrics| field(metrics).0).max().unwrap_or(0))
         })
     };
@@ -102,22 +102,24 @@ pub fn metric<'m>(
     Some(match keyword {
         "throughput" => {
             // Commits per microsecond, scaled to millionths of a commit per second.
-            Number::rate(u128::from(done) * 1_000_000_000_000 / u128::from(now.0.max(1)))
+            Number::rate(
+                u128::from(acknowledged_commits) * 1_000_000_000_000 / u128::from(now.0.max(1)),
+            )
         }
-        "latency" => longest(&|metrics| metrics.latency.mean())?,
-        "p50" => longest(&|metrics| metrics.latency.quantile(500))?,
-        "p99" => longest(&|metrics| metrics.latency.quantile(990))?,
+        "latency" => max_latency(&|metrics| metrics.latency.mean())?,
+        "p50" => max_latency(&|metrics| metrics.latency.quantile(500))?,
+        "p99" => max_latency(&|metrics| metrics.latency.quantile(990))?,
         "retries" => Number::count(sum(|metrics| metrics.retries)),
         "failed" => Number::count(sum(|metrics| metrics.timed_out + metrics.unknown)),
         "unknown-commits" => Number::count(sum(|metrics| metrics.unknown)),
-        "tracked-reads" => {
-            Number::count(sum(|metrics| metrics.tracked_reads_before_open + metrics.tracked_reads_since_open))
-        }
-        "abort-rate" => Number::share(fraction_millionths(
+        "tracked-reads" => Number::count(sum(|metrics| {
+            metrics.tracked_reads_before_open + metrics.tracked_reads_since_open
+        })),
+        "abort-rate" => Number::fraction(fraction_millionths(
             sum(|metrics| metrics.aborted + metrics.timed_out),
             attempts,
         )),
-        "wasted" => Number::share(fraction_millionths(
+        "wasted" => Number::fraction(fraction_millionths(
             sum(|metrics| metrics.wasted_statements),
             sum(|metrics| metrics.statements),
         )),

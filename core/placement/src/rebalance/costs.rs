@@ -79,37 +79,39 @@ impl Plan<'_> {
 
     /// Keeps a replica in place if an equivalent one would move onto its host.
     fn cancel_redundant_moves(&mut self) {
-        for all in self.shards.values() {
-            for &at in all {
-                let current = &self.replicas[at];
+        for shard_replicas in self.shards.values() {
+            for &index in shard_replicas {
+                let current = &self.replicas[index];
                 let takes_over = |other: &usize| {
-                    let it = &self.replicas[*other];
-                    let is_equivalent =
-                        (it.cost, &it.excluded_hosts) == (current.cost, &current.excluded_hosts);
+                    let sibling = &self.replicas[*other];
+                    let is_equivalent = (sibling.cost, &sibling.excluded_hosts)
+                        == (current.cost, &current.excluded_hosts);
                     is_equivalent
                         && self.assignments[*other] == current.host
-                        && it.host != current.host
+                        && sibling.host != current.host
                 };
-                if let Some(other) = all.iter().copied().find(takes_over) {
-                    self.assignments.swap(at, other);
+                if let Some(other) = shard_replicas.iter().copied().find(takes_over) {
+                    self.assignments.swap(index, other);
                 }
             }
         }
     }
 
-    /// A new host for a replica that is unassigned, can improve zone diversity or, if `for_load`,
+    /// A new host for a replica that is unassigned, can improve zone diversity or, if `balance_load`,
     /// is on an overloaded host.
-    fn better_host(&self, replica: usize, for_load: bool) -> Option<usize> {
+    fn better_host(&self, replica: usize, balance_load: bool) -> Option<usize> {
         let (zone_peers, utilization, to) = self.best_host(replica)?;
         let Some(from) = self.assignments[replica] else { return Some(to) };
-        let here = self.zone_peers(replica, from)?;
-        let all: u128 = self.loads.iter().map(|it| u128::from(*it)).sum();
+        let current_peers = self.zone_peers(replica, from)?;
+        let total_load: u128 = self.loads.iter().map(|it| u128::from(*it)).sum();
         let total_capacity: u128 = self.hosts.iter().map(|it| u128::from(it.capacity)).sum();
-        let is_over = u128::from(self.loads[from]) * total_capacity
-            > all * u128::from(self.hosts[from].capacity);
-        let relieves =
-            is_over && self.replicas[replica].cost > 0 && utilization < self.utilization(from, 0);
-        (zone_peers < here || for_load && zone_peers == here && relieves).then_some(to)
+        let is_overloaded = u128::from(self.loads[from]) * total_capacity
+            > total_load * u128::from(self.hosts[from].capacity);
+        let reduces_peak = is_overloaded
+            && self.replicas[replica].cost > 0
+            && utilization < self.utilization(from, 0);
+        (zone_peers < current_peers || balance_load && zone_peers == current_peers && reduces_peak)
+            .then_some(to)
     }
 }
 
@@ -117,28 +119,28 @@ impl Plan<'_> {
 #[must_use]
 pub fn balance(replicas: &[Replica], hosts: &[Host]) -> Vec<Option<usize>> {
     let mut shards = BTreeMap::<u32, Vec<usize>>::new();
-    for (at, replica) in replicas.iter().enumerate() {
-        shards.entry(replica.shard).or_default().push(at);
+    for (index, replica) in replicas.iter().enumerate() {
+        shards.entry(replica.shard).or_default().push(index);
     }
     let (assignments, loads) = (alloc::vec![None; replicas.len()], alloc::vec![0; hosts.len()]);
     let mut plan = Plan { hosts, replicas, shards, assignments, loads };
-    for (at, replica) in replicas.iter().enumerate() {
-        if let Some(host) = replica.host.filter(|host| plan.zone_peers(at, *host).is_some()) {
-            plan.assign(at, host);
+    for (index, replica) in replicas.iter().enumerate() {
+        if let Some(host) = replica.host.filter(|host| plan.zone_peers(index, *host).is_some()) {
+            plan.assign(index, host);
         }
     }
     let mut order: Vec<usize> = (0..replicas.len()).collect();
-    order.sort_by_key(|at| (u32::MAX - replicas[*at].cost, *at));
-    let mut for_load = false;
+    order.sort_by_key(|index| (u32::MAX - replicas[*index].cost, *index));
+    let mut balance_load = false;
     loop {
         let mut has_moved = false;
-        for &at in &order {
-            if let Some(to) = plan.better_host(at, for_load) {
-                plan.assign(at, to);
+        for &index in &order {
+            if let Some(to) = plan.better_host(index, balance_load) {
+                plan.assign(index, to);
                 has_moved = true;
             }
         }
-        if !has_moved && core::mem::replace(&mut for_load, true) {
+        if !has_moved && core::mem::replace(&mut balance_load, true) {
             plan.cancel_redundant_moves();
             return plan.assignments;
         }
@@ -156,8 +158,8 @@ mod tests {
             false => Host { capacity: rng.below(4) as u32, zone: rng.below(3) as u32 },
         };
         let hosts: Vec<Host> = (0..if unconstrained { 3 } else { 6 }).map(host).collect();
-        let replica = |at: u32| Replica {
-            shard: if unconstrained { at } else { at / 3 },
+        let replica = |index: u32| Replica {
+            shard: if unconstrained { index } else { index / 3 },
             host: rng.below(8).checked_sub(1).map(|it| it as usize),
             cost: rng.between(1, 9) as u32,
             excluded_hosts: (0..hosts.len())
@@ -173,20 +175,20 @@ mod tests {
         for _ in 0..300 {
             let (mut replicas, hosts) = random_case(&mut rng, false);
             let after = balance(&replicas, &hosts);
-            for (at, current) in replicas.iter().enumerate() {
-                let others = (at / 3 * 3..at / 3 * 3 + 3).filter(|it| *it != at);
+            for (index, current) in replicas.iter().enumerate() {
+                let others = (index / 3 * 3..index / 3 * 3 + 3).filter(|it| *it != index);
                 let others: Vec<usize> = others.filter_map(|it| after[it]).collect();
-                let is_allowed = |it: &usize| {
-                    hosts[*it].capacity > 0
-                        && !current.excluded_hosts.contains(it)
-                        && !others.contains(it)
+                let is_allowed = |host: &usize| {
+                    hosts[*host].capacity > 0
+                        && !current.excluded_hosts.contains(host)
+                        && !others.contains(host)
                 };
                 let peers = |host: usize| {
                     others.iter().filter(|it| hosts[**it].zone == hosts[host].zone).count()
                 };
-                assert!(after[at].as_ref().is_none_or(is_allowed));
+                assert!(after[index].as_ref().is_none_or(is_allowed));
                 assert_eq!(
-                    after[at].map(peers),
+                    after[index].map(peers),
                     (0..hosts.len()).filter(is_allowed).map(peers).min()
                 );
             }
@@ -201,17 +203,18 @@ mod tests {
         for _ in 0..100 {
             let (replicas, hosts) = random_case(&mut rng, true);
             let peak_load = |host: &dyn Fn(usize) -> Option<usize>| {
-                let load = |of| {
-                    (0..7).filter(|it| host(*it) == Some(of)).map(|it| replicas[it].cost).sum()
+                let load = |target| {
+                    (0..7).filter(|it| host(*it) == Some(target)).map(|it| replicas[it].cost).sum()
                 };
                 (0..3).map(load).fold(0, u32::max)
             };
             // Exhaustive search: each base-3 digit of `assignment` is one replica's host.
-            let all = (0..3_usize.pow(7))
-                .map(|it| peak_load(&|at| Some(it / 3_usize.pow(at as u32) % 3)));
-            let (best, after) = (all.min().unwrap_or(0), balance(&replicas, &hosts));
+            let peak_loads = (0..3_usize.pow(7)).map(|assignment| {
+                peak_load(&|index| Some(assignment / 3_usize.pow(index as u32) % 3))
+            });
+            let (best, after) = (peak_loads.min().unwrap_or(0), balance(&replicas, &hosts));
             let largest = replicas.iter().map(|it| it.cost).fold(0, u32::max);
-            assert!(peak_load(&|at| after[at]) < best + largest, "{replicas:?}");
+            assert!(peak_load(&|index| after[index]) < best + largest, "{replicas:?}");
         }
     }
 

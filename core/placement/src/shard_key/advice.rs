@@ -24,7 +24,7 @@ pub struct Advice {
     /// Candidate indexes, best first.
     pub ranking: Vec<usize>,
     /// False if the best candidate is merely the least bad.
-    pub is_sound: bool,
+    pub is_acceptable: bool,
     pub reasons: Vec<String>,
     /// Actions needed to adopt the key.
     pub steps: Vec<String>,
@@ -73,7 +73,7 @@ impl Flaw {
     }
 }
 
-fn is_sound(candidate: &Candidate, requirements: &ShardingRequirements) -> bool {
+fn is_acceptable(candidate: &Candidate, requirements: &ShardingRequirements) -> bool {
     Flaw::of(candidate, requirements).severity() == 0
 }
 
@@ -92,14 +92,20 @@ pub fn describe_flaw(candidate: &Candidate, requirements: &ShardingRequirements)
             )
         }
         Flaw::NeverQueried => {
-            format!("no query has an equality filter on it, so each fans out to all {} nodes", requirements.nodes)
+            format!(
+                "no query has an equality filter on it, so each fans out to all {} nodes",
+                requirements.nodes
+            )
         }
         Flaw::Skewed => format!("max/mean load is {:.1}", candidate.imbalance),
         Flaw::LowCardinality if candidate.distinct == 1 => {
             String::from("only one distinct value, so one node would hold every row")
         }
         Flaw::LowCardinality => {
-            format!("{} distinct values are too few for {} nodes", candidate.distinct, requirements.nodes)
+            format!(
+                "{} distinct values are too few for {} nodes",
+                candidate.distinct, requirements.nodes
+            )
         }
     })
 }
@@ -109,14 +115,14 @@ fn has_single_hot_value(candidate: &Candidate) -> bool {
 }
 
 fn format_hot_values(candidate: &Candidate) -> Option<String> {
-    let all = candidate.isolation.as_ref()?.hot_values.iter();
-    Some(all.map(|it| format!("“{}”", it.value)).collect::<Vec<_>>().join(", "))
+    let hot_values = candidate.isolation.as_ref()?.hot_values.iter();
+    Some(hot_values.map(|hot| format!("“{}”", hot.value)).collect::<Vec<_>>().join(", "))
 }
 
 fn percent(share: f64) -> String {
     match share * 100.0 {
-        whole if whole >= 9.95 || whole == 0.0 => format!("{whole:.0} %"),
-        small => format!("{small:.1} %"),
+        percent if percent >= 9.95 || percent == 0.0 => format!("{percent:.0} %"),
+        percent => format!("{percent:.1} %"),
     }
 }
 
@@ -136,28 +142,33 @@ pub fn advise(
     requirements: &ShardingRequirements,
 ) -> Option<Advice> {
     let mut ranking: Vec<usize> = (0..candidates.len()).collect();
-    ranking.sort_by(|one, other| {
-        let [one, other] = [&candidates[*one], &candidates[*other]];
-        let severity = |it: &Candidate| Flaw::of(it, requirements).severity();
+    ranking.sort_by(|left, right| {
+        let [left, right] = [&candidates[*left], &candidates[*right]];
+        let severity = |candidate: &Candidate| Flaw::of(candidate, requirements).severity();
         // Among low-cardinality keys, balance outranks query locality.
-        let unequal =
-            if severity(one) == Flaw::LowCardinality.severity() { (one.imbalance, other.imbalance) } else { (0.0, 0.0) };
-        let busiest = |it: &Candidate| (it.peak_query_share / TIE_TOLERANCE + 0.5) as u32;
-        let is_ineligible = |it: &Candidate| !is_eligible(&it.key, &requirements.queries);
-        (is_ineligible(one), severity(one))
-            .cmp(&(is_ineligible(other), severity(other)))
-            .then(unequal.0.total_cmp(&unequal.1))
-            .then(busiest(one).cmp(&busiest(other)))
-            .then(one.mean_fan_out.total_cmp(&other.mean_fan_out))
-            .then(one.key.columns.len().cmp(&other.key.columns.len()))
+        let imbalances = if severity(left) == Flaw::LowCardinality.severity() {
+            (left.imbalance, right.imbalance)
+        } else {
+            (0.0, 0.0)
+        };
+        let peak_share_bucket =
+            |candidate: &Candidate| (candidate.peak_query_share / TIE_TOLERANCE + 0.5) as u32;
+        let is_ineligible =
+            |candidate: &Candidate| !is_eligible(&candidate.key, &requirements.queries);
+        (is_ineligible(left), severity(left))
+            .cmp(&(is_ineligible(right), severity(right)))
+            .then(imbalances.0.total_cmp(&imbalances.1))
+            .then(peak_share_bucket(left).cmp(&peak_share_bucket(right)))
+            .then(left.mean_fan_out.total_cmp(&right.mean_fan_out))
+            .then(left.key.columns.len().cmp(&right.key.columns.len()))
             // Higher cardinality leaves more room to grow.
-            .then(other.distinct.cmp(&one.distinct))
-            .then(one.imbalance.total_cmp(&other.imbalance))
+            .then(right.distinct.cmp(&left.distinct))
+            .then(left.imbalance.total_cmp(&right.imbalance))
     });
     let best = &candidates[*ranking.first()?];
     Some(Advice {
         headline: headline(best, names, requirements),
-        is_sound: is_sound(best, requirements),
+        is_acceptable: is_acceptable(best, requirements),
         reasons: reasons(candidates, &ranking, names, requirements),
         steps: steps(candidates, best, names),
         caveats: caveats(candidates, &ranking, names, requirements),
@@ -168,21 +179,21 @@ pub fn advise(
 fn headline(best: &Candidate, names: &[String], requirements: &ShardingRequirements) -> String {
     let key = candidate_name(best, names);
     let dedicated = match &best.isolation {
-        Some(isolation) if isolation.hot_values.iter().map(|it| it.nodes).sum::<u32>() == 1 => {
+        Some(isolation) if isolation.hot_values.iter().map(|hot| hot.nodes).sum::<u32>() == 1 => {
             "a dedicated node"
         }
         _ => "dedicated nodes",
     };
     let headline = match format_hot_values(best) {
-        _ if !is_sound(best, requirements) => {
+        _ if !is_acceptable(best, requirements) => {
             format!("No column is a good shard key. The best available is {key}.")
         }
-        Some(large) => format!("Shard by {key}, and give {large} {dedicated}."),
+        Some(hot_values) => format!("Shard by {key}, and give {hot_values} {dedicated}."),
         None => format!("Shard by {key}."),
     };
     // Lead with the warning that the workload is a guess.
     match headline.split_at_checked(1) {
-        Some((first, rest)) if requirements.guessed => {
+        Some((first, rest)) if requirements.queries_guessed => {
             format!("Assuming the guessed query mix: {}{rest}", first.to_lowercase())
         }
         _ => headline,
@@ -197,17 +208,19 @@ fn reasons(
 ) -> Vec<String> {
     let best = &candidates[ranking[0]];
     let mut reasons = Vec::new();
-    if let Some(flaw) = describe_flaw(best, requirements).filter(|_| !is_sound(best, requirements))
+    if let Some(flaw) =
+        describe_flaw(best, requirements).filter(|_| !is_acceptable(best, requirements))
     {
         reasons.push(format!("Every candidate has a drawback. For this key: {flaw}."));
     }
     reasons.push(match best.single_node_share {
-        _ if requirements.queries.is_empty() => {
-            String::from("No query mix was specified.")
-        }
+        _ if requirements.queries.is_empty() => String::from("No query mix was specified."),
         // Already reported as the flaw.
         0.0 if Flaw::of(best, requirements) == Flaw::NeverQueried => String::new(),
-        0.0 => format!("No query filters on this key, so each fans out to all {} nodes.", requirements.nodes),
+        0.0 => format!(
+            "No query filters on this key, so each fans out to all {} nodes.",
+            requirements.nodes
+        ),
         share if share > 0.999 => String::from("Every query is routed to a single node."),
         share => format!(
             "{} of the queries are routed to a single node; the rest fan out to all {}.",
@@ -217,22 +230,25 @@ fn reasons(
     });
     reasons.retain(|reason| !reason.is_empty());
     // Compare the deciding metric with the runner-up's.
-    let next =
-        ranking.iter().skip(1).map(|at| &candidates[*at]).find(|it| is_sound(it, requirements));
-    if let Some(next) =
-        next.filter(|_| is_sound(best, requirements) && !requirements.queries.is_empty())
+    let runner_up = ranking
+        .iter()
+        .skip(1)
+        .map(|index| &candidates[*index])
+        .find(|candidate| is_acceptable(candidate, requirements));
+    if let Some(runner_up) =
+        runner_up.filter(|_| is_acceptable(best, requirements) && !requirements.queries.is_empty())
     {
         reasons.push(format!(
             "The busiest node serves {} of the queries; sharded by {}, it would serve {}.",
             percent(best.peak_query_share),
-            candidate_name(next, names),
-            percent(next.peak_query_share)
+            candidate_name(runner_up, names),
+            percent(runner_up.peak_query_share)
         ));
     }
     let values = match best.is_unique {
         true => String::from("All values are unique."),
         false => {
-            let (value, share) = (&best.top.0, percent(best.top.1));
+            let (value, share) = (&best.top_value.0, percent(best.top_value.1));
             format!("The most frequent value, “{value}”, has {share} of the rows.")
         }
     };
@@ -242,13 +258,16 @@ fn reasons(
     ));
     if requirements.target_nodes != requirements.nodes {
         let (from, to, moved) =
-            (requirements.nodes, requirements.target_nodes, percent(best.moved));
+            (requirements.nodes, requirements.target_nodes, percent(best.moved_share));
         // A hot value moves as a whole and can dominate the moved share.
-        let among = match best.top_moves && best.top.1 > best.moved / 2.0 {
-            true => format!(", including the rows of “{}”", best.top.0),
-            false => String::new(),
-        };
-        reasons.push(format!("From {from} to {to} nodes, {moved} of the rows move{among}."));
+        let top_value_clause =
+            match best.top_value_moves && best.top_value.1 > best.moved_share / 2.0 {
+                true => format!(", including the rows of “{}”", best.top_value.0),
+                false => String::new(),
+            };
+        reasons.push(format!(
+            "From {from} to {to} nodes, {moved} of the rows move{top_value_clause}."
+        ));
     }
     reasons
 }
@@ -257,28 +276,28 @@ fn steps(candidates: &[Candidate], best: &Candidate, names: &[String]) -> Vec<St
     let mut steps = Vec::new();
     if let Some(isolation) = &best.isolation {
         // A secondary column needs high cardinality to split a hot value.
-        let second = candidates
+        let secondary = candidates
             .iter()
-            .filter(|it| {
-                it.key.columns.len() == 1
-                    && !it.key.by_range
-                    && !best.key.columns.contains(&it.key.columns[0])
+            .filter(|candidate| {
+                candidate.key.columns.len() == 1
+                    && !candidate.key.by_range
+                    && !best.key.columns.contains(&candidate.key.columns[0])
             })
-            .max_by(|one, two| {
-                one.single_node_share
-                    .total_cmp(&two.single_node_share)
-                    .then(one.distinct.cmp(&two.distinct))
+            .max_by(|left, right| {
+                left.single_node_share
+                    .total_cmp(&right.single_node_share)
+                    .then(left.distinct.cmp(&right.distinct))
             });
-        for it in &isolation.hot_values {
-            let (value, share, nodes) = (&it.value, percent(it.share), it.nodes);
-            steps.push(match second {
+        for hot in &isolation.hot_values {
+            let (value, share, nodes) = (&hot.value, percent(hot.share), hot.nodes);
+            steps.push(match secondary {
                 _ if nodes == 1 => {
                     format!("“{value}” has {share} of the rows: give it a dedicated node.")
                 }
-                Some(second) => format!(
+                Some(secondary) => format!(
                     "“{value}” has {share} of the rows, too many for one node: split it by {} \
                      across {nodes} dedicated nodes.",
-                    candidate_name(second, names)
+                    candidate_name(secondary, names)
                 ),
                 None => format!(
                     "“{value}” has {share} of the rows, too many for one node: split it across \
@@ -292,8 +311,10 @@ fn steps(candidates: &[Candidate], best: &Candidate, names: &[String]) -> Vec<St
         ));
     }
     if best.key.by_range {
-        steps.push(String::from("Keep range queries narrower than one shard: this analysis \
-         assumes that each reaches a single node."));
+        steps.push(String::from(
+            "Keep range queries narrower than one shard: this analysis \
+         assumes that each reaches a single node.",
+        ));
     }
     if best.is_monotonic && !best.key.by_range {
         steps.push(format!(
@@ -315,41 +336,45 @@ fn caveats(
     let best = &candidates[ranking[0]];
     if best.key.by_range {
         // The sample may not be in insertion order.
-        let why = if best.is_monotonic {
+        let condition = if best.is_monotonic {
             "because the column increases monotonically"
         } else {
             "if the column increases monotonically, like a timestamp"
         };
         caveats.push(format!(
-            "Every new row goes to the last node, {why}. If one node cannot take all writes, hash a column instead."
+            "Every new row goes to the last node, {condition}. If one node cannot take all writes, hash a column instead."
         ));
     }
     // Only queries routable by exactly one of two keys distinguish them.
-    let exclusive_share = |one: &Candidate, other: &Candidate| -> f64 {
+    let exclusive_share = |left: &Candidate, right: &Candidate| -> f64 {
         let favors = |query: &&super::QueryPattern| {
-            query.is_routable(&one.key) && !query.is_routable(&other.key)
+            query.is_routable(&left.key) && !query.is_routable(&right.key)
         };
         requirements.queries.iter().filter(favors).map(|query| query.share).sum()
     };
-    let others = ranking[1..].iter().map(|at| &candidates[*at]);
-    let rival = others
-        .filter(|it| is_sound(it, requirements))
+    let others = ranking[1..].iter().map(|index| &candidates[*index]);
+    let alternative = others
+        .filter(|candidate| is_acceptable(candidate, requirements))
         .find(|other| exclusive_share(other, best) > 0.0);
-    if let Some(rival) = rival {
-        let (for_rival, for_best) = (exclusive_share(rival, best), exclusive_share(best, rival));
+    if let Some(alternative) = alternative {
+        let (alternative_share, best_share) =
+            (exclusive_share(alternative, best), exclusive_share(best, alternative));
         // Fraction of routed queries that bypass the fullest node.
-        let spared = |it: &Candidate| 1.0 - it.imbalance / f64::from(requirements.nodes.max(1));
-        let break_even = (for_rival + for_best) * spared(best) / (spared(best) + spared(rival));
-        let (rival, best) = (candidate_name(rival, names), candidate_name(best, names));
-        caveats.push(if for_rival + TIE_TOLERANCE > break_even {
-            format!("{rival} is as good: about as many queries filter on it. Refine the query \
+        let bypass_share = |candidate: &Candidate| {
+            1.0 - candidate.imbalance / f64::from(requirements.nodes.max(1))
+        };
+        let break_even = (alternative_share + best_share) * bypass_share(best)
+            / (bypass_share(best) + bypass_share(alternative));
+        let (alternative, best) = (candidate_name(alternative, names), candidate_name(best, names));
+        caveats.push(if alternative_share + TIE_TOLERANCE > break_even {
+            format!("{alternative} is as good: about as many queries filter on it. Refine the query \
              mix to decide.")
         } else {
             format!(
-                "{rival} would be better if more than {} of queries filtered on it and not on \
+                "{alternative} would be better if more than {} of queries filtered on it and not on \
                  {best}; currently {} do.",
                 percent(break_even),
-                percent(for_rival)
+                percent(alternative_share)
             )
         });
     }
@@ -359,7 +384,7 @@ fn caveats(
         caveats.push(format!(
             "If “{}” grew to {headroom:.1} times its current size, its node would hold \
              {MAX_IMBALANCE} times the mean load; give it a dedicated node at that point.",
-            best.top.0,
+            best.top_value.0,
         ));
     }
     caveats

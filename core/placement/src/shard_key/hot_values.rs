@@ -36,7 +36,7 @@ pub(super) fn isolate_hot_values(
     format_value: impl Fn(u32) -> String,
 ) -> Option<HotValueIsolation> {
     let mean = rows.len() as f64 / f64::from(nodes);
-    let groups = || rows.chunk_by(|one, next| one.0 == next.0);
+    let groups = || rows.chunk_by(|row, next| row.0 == next.0);
     let mut hot_values: Vec<&[(u64, u32)]> =
         groups().filter(|group| 2.0 * group.len() as f64 >= mean).collect();
     hot_values.sort_by_key(|group| (usize::MAX - group.len(), group[0].0));
@@ -45,22 +45,26 @@ pub(super) fn isolate_hot_values(
         return None;
     }
     hot_values.truncate(MAX_HOT_VALUES);
-    let (mut best, mut dedicated, mut fullest) = (None, 0, 0.0_f64);
-    for (at, group) in hot_values.iter().enumerate() {
-        let needed = ((group.len() as f64 / mean + 0.5) as u32).max(1);
-        dedicated += needed;
-        let Some(shared) = nodes.checked_sub(dedicated).filter(|left| *left > 0) else { break };
-        fullest = fullest.max(group.len() as f64 / f64::from(needed));
-        let mut loads = vec![0_u32; shared as usize];
+    let (mut best, mut dedicated_nodes, mut max_dedicated_load) = (None, 0, 0.0_f64);
+    for (index, group) in hot_values.iter().enumerate() {
+        let nodes_needed = ((group.len() as f64 / mean + 0.5) as u32).max(1);
+        dedicated_nodes += nodes_needed;
+        let Some(shared_nodes) =
+            nodes.checked_sub(dedicated_nodes).filter(|remaining| *remaining > 0)
+        else {
+            break;
+        };
+        max_dedicated_load = max_dedicated_load.max(group.len() as f64 / f64::from(nodes_needed));
+        let mut loads = vec![0_u32; shared_nodes as usize];
         for other in
-            groups().filter(|other| !hot_values[..=at].iter().any(|it| it[0].0 == other[0].0))
+            groups().filter(|other| !hot_values[..=index].iter().any(|it| it[0].0 == other[0].0))
         {
-            loads[jump(other[0].0, shared) as usize] += other.len() as u32;
+            loads[jump(other[0].0, shared_nodes) as usize] += other.len() as u32;
         }
-        let others = f64::from(loads.iter().copied().max().unwrap_or_default());
-        let after = fullest.max(others) / mean;
-        if after < REQUIRED_LOAD_RATIO * best.map_or(imbalance, |(_, best)| best) {
-            best = Some((at + 1, after));
+        let max_shared_load = f64::from(loads.iter().copied().max().unwrap_or_default());
+        let new_imbalance = max_dedicated_load.max(max_shared_load) / mean;
+        if new_imbalance < REQUIRED_LOAD_RATIO * best.map_or(imbalance, |(_, best)| best) {
+            best = Some((index + 1, new_imbalance));
         }
     }
     let (count, imbalance) = best?;

@@ -53,7 +53,7 @@ pub struct Candidate {
     pub distinct: usize,
     pub is_unique: bool,
     /// The most frequent value and its share of rows.
-    pub top: (String, f64),
+    pub top_value: (String, f64),
     /// Max/mean rows per node.
     pub imbalance: f64,
     pub isolation: Option<HotValueIsolation>,
@@ -61,11 +61,11 @@ pub struct Candidate {
     /// unlimited.
     pub headroom: Option<f64>,
     /// Share of rows that move when resizing to `target_nodes`.
-    pub moved: f64,
+    pub moved_share: f64,
     /// Size of the sampled rows that move.
     pub moved_bytes: u64,
     /// Whether the most frequent value changes nodes when resizing.
-    pub top_moves: bool,
+    pub top_value_moves: bool,
     pub mean_fan_out: f64,
     pub single_node_share: f64,
     /// Share of queries served by the fullest node, assuming values are queried in proportion to
@@ -81,7 +81,7 @@ pub struct ShardingRequirements {
     pub target_nodes: u32,
     pub queries: Vec<QueryPattern>,
     /// Whether `queries` was guessed from column names.
-    pub guessed: bool,
+    pub queries_guessed: bool,
 }
 
 /// Lists the keys to evaluate: a hash of each column, ranges of each range-queried column, and each
@@ -89,15 +89,15 @@ pub struct ShardingRequirements {
 #[must_use]
 pub fn candidates(columns: usize, queries: &[QueryPattern], every_pair: bool) -> Vec<ShardKey> {
     let columns = columns.min(MAX_COLUMNS);
-    let mut all: Vec<ShardKey> = (0..columns).map(|column| ShardKey::hashed(&[column])).collect();
+    let mut keys: Vec<ShardKey> = (0..columns).map(|column| ShardKey::hashed(&[column])).collect();
     let is_ranged =
         |column: &usize| queries.iter().any(|query| query.range_columns.contains(column));
-    all.extend((0..columns).filter(is_ranged).map(ShardKey::ranges));
-    for one in 0..columns {
-        all.extend((one + 1..columns).map(|other| ShardKey::hashed(&[one, other])));
+    keys.extend((0..columns).filter(is_ranged).map(ShardKey::ranges));
+    for first in 0..columns {
+        keys.extend((first + 1..columns).map(|second| ShardKey::hashed(&[first, second])));
     }
-    all.retain(|key| every_pair || is_eligible(key, queries));
-    all
+    keys.retain(|key| every_pair || is_eligible(key, queries));
+    keys
 }
 
 /// A pair that no query fully specifies is never recommended: every query would scatter.
@@ -130,8 +130,8 @@ pub fn measure(
     let mut text = Vec::new();
     let mut hash = |cells: &mut dyn Iterator<Item = &[u8]>| {
         text.clear();
-        for (at, cell) in cells.enumerate() {
-            if at > 0 {
+        for (index, cell) in cells.enumerate() {
+            if index > 0 {
                 // Keeps `ab, c` apart from `a, bc`.
                 text.extend_from_slice(&(text.len() as u64).to_le_bytes());
             }
@@ -142,15 +142,16 @@ pub fn measure(
     // (hash or rank, row index) pairs.
     let mut rows: Vec<(u64, u32)> = match key.by_range {
         true => sample.ranks(*columns.first()?),
-        false => {
-            (0..).zip(sample.cells(columns)).map(|(at, mut row)| (hash(&mut row), at)).collect()
-        }
+        false => (0..)
+            .zip(sample.cells(columns))
+            .map(|(index, mut row)| (hash(&mut row), index))
+            .collect(),
     };
     rows.sort();
     let total = rows.len() as f64;
     let mut loads = vec![0_u32; nodes as usize];
-    let (mut distinct, mut moved, mut moved_bytes) = (0, 0, 0);
-    let mut top: &[(u64, u32)] = &[];
+    let (mut distinct, mut moved_rows, mut moved_bytes) = (0, 0, 0);
+    let mut top_rows: &[(u64, u32)] = &[];
     let locate = |group: &[(u64, u32)]| match key.by_range {
         true => {
             locate_in_ranges(group[0].0 as usize + group.len() / 2, rows.len(), nodes, target_nodes)
@@ -159,49 +160,49 @@ pub fn measure(
             (jump(group[0].0, nodes), jump(group[0].0, nodes) != jump(group[0].0, target_nodes))
         }
     };
-    for group in rows.chunk_by(|one, next| one.0 == next.0) {
+    for group in rows.chunk_by(|row, next| row.0 == next.0) {
         let (node, moves) = locate(group);
         loads[node as usize] += group.len() as u32;
         distinct += 1;
         if moves {
-            moved += group.len();
+            moved_rows += group.len();
             moved_bytes += group.iter().map(|row| sample.row_bytes(row.1)).sum::<u64>();
         }
-        if group.len() > top.len() {
-            top = group;
+        if group.len() > top_rows.len() {
+            top_rows = group;
         }
     }
-    let first = top.first()?;
-    let format_value = |at: u32| {
-        let cells = sample.cells(columns).nth(at as usize).into_iter().flatten();
+    let first = top_rows.first()?;
+    let format_value = |index: u32| {
+        let cells = sample.cells(columns).nth(index as usize).into_iter().flatten();
         cells.map(format_cell).collect::<Vec<_>>().join(" + ")
     };
     let mean = total / f64::from(nodes);
-    let fullest = f64::from(loads.iter().copied().max().unwrap_or_default());
-    let node_load = f64::from(loads[locate(top).0 as usize]);
+    let max_load = f64::from(loads.iter().copied().max().unwrap_or_default());
+    let node_load = f64::from(loads[locate(top_rows).0 as usize]);
     let single_node_share =
         requirements.queries.iter().filter(|it| it.is_routable(key)).map(|it| it.share).sum();
-    let imbalance = fullest / mean;
+    let imbalance = max_load / mean;
     Some(Candidate {
         key: key.clone(),
         distinct,
         is_unique: distinct == rows.len(),
-        top: (format_value(first.1), top.len() as f64 / total),
+        top_value: (format_value(first.1), top_rows.len() as f64 / total),
         imbalance,
         isolation: (!key.by_range)
             .then(|| hot_values::isolate_hot_values(&rows, nodes, imbalance, format_value))
             .flatten(),
-        headroom: growth_headroom(node_load, total, top.len() as f64, nodes),
-        moved: moved as f64 / total,
+        headroom: growth_headroom(node_load, total, top_rows.len() as f64, nodes),
+        moved_share: moved_rows as f64 / total,
         moved_bytes,
-        top_moves: locate(top).1,
+        top_value_moves: locate(top_rows).1,
         mean_fan_out: requirements
             .queries
             .iter()
             .map(|query| query.share * query.fan_out(key, nodes))
             .sum(),
         single_node_share,
-        peak_query_share: 1.0 - single_node_share * (1.0 - fullest / total),
+        peak_query_share: 1.0 - single_node_share * (1.0 - max_load / total),
         is_monotonic: columns.len() == 1 && sample.is_monotonic(columns[0]),
     })
 }

@@ -39,17 +39,17 @@ impl QueryPattern {
 /// Fails on an unknown column or invalid share.
 pub fn parse_queries(text: &str, names: &[String]) -> Result<Vec<QueryPattern>, String> {
     let mut queries = Vec::new();
-    let mut percentages = true;
+    let mut all_percentages = true;
     for part in text.split([',', '\n']).map(str::trim).filter(|part| !part.is_empty()) {
         let (mut terms, mut share) = (part, 1.0);
-        percentages &= part.ends_with('%');
+        all_percentages &= part.ends_with('%');
         // A trailing number is the share, with or without `%`.
-        let bare = part.rsplit_once(char::is_whitespace).is_some_and(|(_, last)| {
+        let ends_with_number = part.rsplit_once(char::is_whitespace).is_some_and(|(_, last)| {
             last.parse::<f64>().is_ok() && !names.iter().any(|name| name.eq_ignore_ascii_case(part))
         });
-        if let Some(whole) = part.strip_suffix('%').or(bare.then_some(part)) {
-            let at = whole.rfind(char::is_whitespace).unwrap_or(0);
-            let (before, number) = whole.split_at(at);
+        if let Some(without_percent) = part.strip_suffix('%').or(ends_with_number.then_some(part)) {
+            let at = without_percent.rfind(char::is_whitespace).unwrap_or(0);
+            let (before, number) = without_percent.split_at(at);
             share = number.trim().parse().unwrap_or(f64::NAN);
             terms = before.trim();
             if !(share > 0.0 && share <= 100.0) {
@@ -63,11 +63,11 @@ pub fn parse_queries(text: &str, names: &[String]) -> Result<Vec<QueryPattern>, 
         for term in terms.split('+').map(str::trim) {
             let (name, ranged) =
                 term.strip_suffix(" range").map_or((term, false), |name| (name.trim(), true));
-            let same = |one: &String| one.eq_ignore_ascii_case(name);
-            let Some(column) = names.iter().position(same) else {
-                let all = names.join(", ");
+            let matches_name = |candidate: &String| candidate.eq_ignore_ascii_case(name);
+            let Some(column) = names.iter().position(matches_name) else {
+                let known_columns = names.join(", ");
                 return Err(format!(
-                    "unknown column `{name}`; expected one of: {all}; write a share as in `{} \
+                    "unknown column `{name}`; expected one of: {known_columns}; write a share as in `{} \
                      80%`, and combine columns with `+`",
                     names.first().map_or("id", String::as_str)
                 ));
@@ -76,18 +76,18 @@ pub fn parse_queries(text: &str, names: &[String]) -> Result<Vec<QueryPattern>, 
         }
         queries.push(QueryPattern { equality_columns, range_columns: ranges, share });
     }
-    let mut all: f64 = queries.iter().map(|query| query.share).sum();
+    let mut total: f64 = queries.iter().map(|query| query.share).sum();
     // Tolerate rounding, as in three times 33%.
-    if percentages && !queries.is_empty() && all < 99.0 {
+    if all_percentages && !queries.is_empty() && total < 99.0 {
         queries.push(QueryPattern {
             equality_columns: Vec::new(),
             range_columns: Vec::new(),
-            share: 100.0 - all,
+            share: 100.0 - total,
         });
-        all = 100.0;
+        total = 100.0;
     }
     for query in &mut queries {
-        query.share /= all;
+        query.share /= total;
     }
     Ok(queries)
 }
@@ -95,16 +95,16 @@ pub fn parse_queries(text: &str, names: &[String]) -> Result<Vec<QueryPattern>, 
 /// Default mix: equally frequent lookups by each identifier-like column.
 #[must_use]
 pub fn guess_queries(names: &[String]) -> String {
-    let named = |name: &&String| {
+    let is_identifier = |name: &&String| {
         let name = name.to_lowercase();
         ["id", "key", "tenant", "user", "customer", "account"].iter().any(|end| name.ends_with(end))
     };
-    let mut likely: Vec<&str> = names.iter().filter(named).map(String::as_str).collect();
-    if likely.is_empty() {
-        likely = names.first().map_or_else(Vec::new, |first| vec![first.as_str()]);
+    let mut columns: Vec<&str> = names.iter().filter(is_identifier).map(String::as_str).collect();
+    if columns.is_empty() {
+        columns = names.first().map_or_else(Vec::new, |first| vec![first.as_str()]);
     }
-    likely.truncate(4);
-    likely.join(", ")
+    columns.truncate(4);
+    columns.join(", ")
 }
 
 #[cfg(test)]
@@ -116,12 +116,12 @@ mod tests {
     }
 
     #[test]
-    fn queries_are_read_with_their_shares() {
+    fn parses_columns_and_shares() {
         let found = parse_queries("tenant 60%, Tenant + order id 20%\ncreated range 20%", &names());
-        let wanted = [(vec![1], vec![], 0.6), (vec![1, 0], vec![], 0.2), (vec![], vec![2], 0.2)];
+        let expected = [(vec![1], vec![], 0.6), (vec![1, 0], vec![], 0.2), (vec![], vec![2], 0.2)];
         assert_eq!(
             found,
-            Ok(wanted
+            Ok(expected
                 .map(|(equality_columns, ranged, share)| QueryPattern {
                     equality_columns,
                     range_columns: ranged,
@@ -149,7 +149,8 @@ mod tests {
 
     #[test]
     fn invalid_queries_are_rejected() {
-        let error = |text| parse_queries(text, &names()).expect_err("the query mix should be rejected");
+        let error =
+            |text| parse_queries(text, &names()).expect_err("the query mix should be rejected");
         assert!(error("region 5%").contains("unknown column `region`"));
         for share in ["tenant 0%", "tenant x%", "tenant NaN%", "tenant 700%", "%"] {
             assert!(error(share).contains("expected a share"), "{share}");

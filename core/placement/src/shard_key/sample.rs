@@ -33,7 +33,7 @@ impl Row {
     }
 
     fn cell(&self, column: usize) -> &[u8] {
-        let end = |at: usize| self.ends.get(at).map_or(self.text.len(), |end| *end as usize);
+        let end = |index: usize| self.ends.get(index).map_or(self.text.len(), |end| *end as usize);
         let start = column.checked_sub(1).map_or(0, end);
         self.text.get(start..end(column)).unwrap_or_default()
     }
@@ -42,7 +42,7 @@ impl Row {
 #[derive(Clone, Debug)]
 pub struct TableSample {
     reader: RowReader,
-    pub names: Vec<String>,
+    pub column_names: Vec<String>,
     rows: Vec<Row>,
     pub total_rows: u64,
     rng: Rng,
@@ -52,22 +52,23 @@ impl TableSample {
     /// Creates an empty sample, detecting the CSV format from `first_chunk`. The first row is a
     /// header unless a cell is empty or numeric.
     #[must_use]
-    pub fn new(first: &[u8]) -> Self {
-        let (reader, rng) = (RowReader::new(first), Rng::derive(0, 0));
-        Self { reader, names: Vec::new(), rows: Vec::new(), total_rows: 0, rng }
+    pub fn new(first_chunk: &[u8]) -> Self {
+        let (reader, rng) = (RowReader::new(first_chunk), Rng::derive(0, 0));
+        Self { reader, column_names: Vec::new(), rows: Vec::new(), total_rows: 0, rng }
     }
 
     pub fn read(&mut self, mut chunk: &[u8], is_last: bool) {
         while let Some(cells) = self.reader.next(&mut chunk, is_last) {
-            if self.names.is_empty() {
+            if self.column_names.is_empty() {
                 let count = cells.len().min(MAX_COLUMNS);
-                let named = |cell: &Vec<u8>| !cell.is_empty() && parse_number(cell).is_none();
-                if cells.iter().all(named) {
+                let is_column_name =
+                    |cell: &Vec<u8>| !cell.is_empty() && parse_number(cell).is_none();
+                if cells.iter().all(is_column_name) {
                     let name = |cell: &Vec<u8>| String::from_utf8_lossy(cell).into_owned();
-                    self.names = cells.iter().take(count).map(name).collect();
+                    self.column_names = cells.iter().take(count).map(name).collect();
                     continue;
                 }
-                self.names = (1..=count).map(|at| format!("column {at}")).collect();
+                self.column_names = (1..=count).map(|index| format!("column {index}")).collect();
             }
             // Algorithm R (Vitter, 1985).
             let slot = if self.rows.len() < MAX_SAMPLE_ROWS {
@@ -117,14 +118,13 @@ impl TableSample {
         let value = |row: &'_ Row| parse_number(row.cell(column)).unwrap_or(f64::INFINITY);
         let mut rows: Vec<(f64, u32)> = self.rows.iter().map(value).zip(0..).collect();
         let cell = |row: &(f64, u32)| self.rows[row.1 as usize].cell(column);
-        let compare = |one: &(f64, u32), other: &(f64, u32)| {
-            one.0.total_cmp(&other.0).then_with(|| cell(one).cmp(cell(other)))
-        };
+        let compare =
+            |a: &(f64, u32), b: &(f64, u32)| a.0.total_cmp(&b.0).then_with(|| cell(a).cmp(cell(b)));
         rows.sort_by(compare);
         let mut ranks = Vec::new();
-        for same in rows.chunk_by(|one, next| compare(one, next).is_eq()) {
-            let before = ranks.len() as u64;
-            ranks.extend(same.iter().map(|row| (before, row.1)));
+        for ties in rows.chunk_by(|a, next| compare(a, next).is_eq()) {
+            let rank = ranks.len() as u64;
+            ranks.extend(ties.iter().map(|row| (rank, row.1)));
         }
         ranks
     }
@@ -134,23 +134,23 @@ impl TableSample {
     #[must_use]
     pub fn is_monotonic(&self, column: usize) -> bool {
         // Random data rarely sets a new maximum; slightly reordered timestamps mostly do.
-        const MIN_RECORD_SHARE: f64 = 0.5;
+        const MIN_NEW_MAXIMUM_SHARE: f64 = 0.5;
         let mut order: Vec<&Row> = self.rows.iter().collect();
         order.sort_by_key(|row| row.number);
-        let (mut largest, mut records) = (None::<(Option<f64>, &[u8])>, 0);
+        let (mut largest, mut new_maxima) = (None::<(Option<f64>, &[u8])>, 0);
         for row in &order {
             let cell = row.cell(column);
             let value = parse_number(cell);
-            let above = largest.is_none_or(|(max, text)| match (max, value) {
+            let is_new_maximum = largest.is_none_or(|(max, text)| match (max, value) {
                 (Some(max), Some(value)) => value > max,
                 _ => cell > text,
             });
-            if above {
+            if is_new_maximum {
                 largest = Some((value, cell));
-                records += 1;
+                new_maxima += 1;
             }
         }
-        order.len() > 1 && f64::from(records) >= MIN_RECORD_SHARE * order.len() as f64
+        order.len() > 1 && f64::from(new_maxima) >= MIN_NEW_MAXIMUM_SHARE * order.len() as f64
     }
 }
 
@@ -170,11 +170,11 @@ mod tests {
 
     #[test]
     fn header_row_is_detected() {
-        assert_eq!(sample("id,tenant\n1,a\n").names, ["id", "tenant"]);
+        assert_eq!(sample("id,tenant\n1,a\n").column_names, ["id", "tenant"]);
         assert_eq!(sample("id,tenant\n1,a\n").total_rows, 1);
-        assert_eq!(sample("7,a\n1,a\n").names, ["column 1", "column 2"]);
+        assert_eq!(sample("7,a\n1,a\n").column_names, ["column 1", "column 2"]);
         assert_eq!(sample("7,a\n1,a\n").total_rows, 2);
-        assert_eq!(sample("").names, [""; 0]);
+        assert_eq!(sample("").column_names, [""; 0]);
     }
 
     #[test]

@@ -41,15 +41,15 @@ struct Column {
 /// # Errors
 /// Fails with fewer than two columns.
 pub fn table(text: &str) -> Result<SyntheticTable, String> {
-    let (columns, primary) = parse_columns(text);
+    let (columns, primary_key) = parse_columns(text);
     let [first, _, ..] = &columns[..] else {
         return Err(String::from(
             "expected at least two columns; enter a header such as `id, tenant_id, created_at`, \
              or a `CREATE TABLE` statement",
         ));
     };
-    let unique = match &primary[..] {
-        [one] => Some(one.clone()),
+    let unique = match &primary_key[..] {
+        [column] => Some(column.clone()),
         // No column of a composite key is unique by itself.
         [_, ..] => None,
         [] if first.name.to_lowercase().ends_with("id") => Some(first.name.clone()),
@@ -98,15 +98,20 @@ pub fn table(text: &str) -> Result<SyntheticTable, String> {
 
 fn infer_kind(column: &Column) -> ColumnKind {
     let name = column.name.to_lowercase();
-    let named = |words: &[&str]| words.iter().any(|word| name.contains(word));
-    let typed = |words: &[&str]| words.iter().any(|word| column.sql_type.contains(word));
-    let tenants = ["tenant", "org", "shop", "store", "account", "company", "merchant", "workspace"];
-    let few = ["status", "type", "kind", "state", "country", "region", "currency", "lang", "is_"];
-    if typed(&["date", "time"]) || named(&["time", "date", "created"]) || name.ends_with("_at") {
+    let name_contains = |words: &[&str]| words.iter().any(|word| name.contains(word));
+    let type_contains = |words: &[&str]| words.iter().any(|word| column.sql_type.contains(word));
+    let tenant_names =
+        ["tenant", "org", "shop", "store", "account", "company", "merchant", "workspace"];
+    let low_cardinality_names =
+        ["status", "type", "kind", "state", "country", "region", "currency", "lang", "is_"];
+    if type_contains(&["date", "time"])
+        || name_contains(&["time", "date", "created"])
+        || name.ends_with("_at")
+    {
         ColumnKind::Time
-    } else if typed(&["bool", "enum"]) || named(&few) {
+    } else if type_contains(&["bool", "enum"]) || name_contains(&low_cardinality_names) {
         ColumnKind::LowCardinality
-    } else if named(&tenants) {
+    } else if name_contains(&tenant_names) {
         ColumnKind::Tenant
     } else {
         ColumnKind::HighCardinality
@@ -115,11 +120,11 @@ fn infer_kind(column: &Column) -> ColumnKind {
 
 /// The columns, and those of the primary key.
 fn parse_columns(text: &str) -> (Vec<Column>, Vec<String>) {
-    let plain: Vec<&str> =
+    let uncommented: Vec<&str> =
         text.lines().map(|line| line.split_once("--").map_or(line, |(line, _)| line)).collect();
-    let text = plain.join("\n");
+    let text = uncommented.join("\n");
     let is_sql = text.to_lowercase().contains("create ") && text.contains('(');
-    let (mut columns, mut primary): (Vec<Column>, Vec<String>) = (Vec::new(), Vec::new());
+    let (mut columns, mut primary_key): (Vec<Column>, Vec<String>) = (Vec::new(), Vec::new());
     let body = if is_sql { parenthesized(&text) } else { &text };
     for part in split_top_level(body, if is_sql { &[','] } else { &[',', ';', '\t', '\n'] }) {
         let part = part.trim();
@@ -134,7 +139,7 @@ fn parse_columns(text: &str) -> (Vec<Column>, Vec<String>) {
             && part.contains('(')
         {
             if part.to_lowercase().contains("primary key") {
-                primary = parenthesized(part).split(',').map(unquote).collect();
+                primary_key = parenthesized(part).split(',').map(unquote).collect();
             }
             continue;
         }
@@ -144,11 +149,11 @@ fn parse_columns(text: &str) -> (Vec<Column>, Vec<String>) {
             continue;
         }
         if rest.contains("primary key") {
-            primary.push(name.clone());
+            primary_key.push(name.clone());
         }
         columns.push(Column { name, sql_type: rest });
     }
-    (columns, primary)
+    (columns, primary_key)
 }
 
 fn unquote(name: &str) -> String {
@@ -159,8 +164,8 @@ fn unquote(name: &str) -> String {
 fn parenthesized(text: &str) -> &str {
     let Some((_, text)) = text.split_once('(') else { return text };
     let mut depth = 1;
-    let end = text.find(|it| {
-        depth += i32::from(it == '(') - i32::from(it == ')');
+    let end = text.find(|ch| {
+        depth += i32::from(ch == '(') - i32::from(ch == ')');
         depth == 0
     });
     &text[..end.unwrap_or(text.len())]
@@ -168,9 +173,9 @@ fn parenthesized(text: &str) -> &str {
 
 fn split_top_level<'t>(text: &'t str, separators: &'t [char]) -> impl Iterator<Item = &'t str> {
     let mut depth = 0;
-    text.split(move |it| {
-        depth += i32::from(it == '(') - i32::from(it == ')');
-        depth == 0 && separators.contains(&it)
+    text.split(move |ch| {
+        depth += i32::from(ch == '(') - i32::from(ch == ')');
+        depth == 0 && separators.contains(&ch)
     })
 }
 
@@ -178,25 +183,32 @@ fn split_top_level<'t>(text: &'t str, separators: &'t [char]) -> impl Iterator<I
 mod tests {
     use super::*;
 
-    fn named(text: &str) -> (Vec<String>, Vec<String>) {
-        let (columns, primary) = parse_columns(text);
-        (columns.into_iter().map(|it| it.name).collect(), primary)
+    fn names_and_primary_key(text: &str) -> (Vec<String>, Vec<String>) {
+        let (columns, primary_key) = parse_columns(text);
+        (columns.into_iter().map(|it| it.name).collect(), primary_key)
     }
 
     #[test]
     fn columns_are_read_from_a_header_or_a_statement() {
-        assert_eq!(named("id, \"tenant id\"\tcreated_at\n").0, ["id", "tenant id", "created_at"]);
+        assert_eq!(
+            names_and_primary_key("id, \"tenant id\"\tcreated_at\n").0,
+            ["id", "tenant id", "created_at"]
+        );
         let sql = "CREATE TABLE orders ( -- of all shops, or not\n  `order_id` bigint NOT NULL,\n  price numeric(10, 2),\n\
             shop text,\n  PRIMARY KEY (`order_id`),\n  KEY by_shop (shop, price)\n) PARTITION BY HASH (x);";
-        let (columns, primary) = named(sql);
+        let (columns, primary_key) = names_and_primary_key(sql);
         assert_eq!(columns, ["order_id", "price", "shop"]);
-        assert_eq!(primary, ["order_id"]);
-        assert_eq!(named("create table t (a int, key text PRIMARY KEY)").1, ["key"]);
+        assert_eq!(primary_key, ["order_id"]);
+        assert_eq!(
+            names_and_primary_key("create table t (a int, key text PRIMARY KEY)").1,
+            ["key"]
+        );
     }
 
     #[test]
     fn rows_match_reported_assumptions() {
-        let generated = table("id, tenant_id, status, created_at, note").expect("the header should parse");
+        let generated =
+            table("id, tenant_id, status, created_at, note").expect("the header should parse");
         assert_eq!(
             generated.assumptions,
             "Assumed: id is unique; tenant_id has 400 values, none with more than 2 % of the \
@@ -204,29 +216,32 @@ mod tests {
         );
         let mut sample = super::super::TableSample::new(&generated.csv);
         sample.read(&generated.csv, true);
-        let queries = super::super::parse_queries("tenant_id", &sample.names).expect("the column should exist");
+        let queries = super::super::parse_queries("tenant_id", &sample.column_names)
+            .expect("the column should exist");
         let requirements = super::super::ShardingRequirements {
             nodes: 8,
             target_nodes: 9,
             queries,
-            guessed: false,
+            queries_guessed: false,
         };
-        let all: Vec<_> = (0..5)
-            .filter_map(|at| {
+        let candidates: Vec<_> = (0..5)
+            .filter_map(|column| {
                 super::super::measure(
                     &sample,
-                    &super::super::ShardKey::hashed(&[at]),
+                    &super::super::ShardKey::hashed(&[column]),
                     &requirements,
                 )
             })
             .collect();
-        assert!(all[0].is_unique && all[3].is_monotonic && all[2].distinct == 6);
-        assert!(all[1].distinct.abs_diff(400) < 20 && all[1].top.1 < 0.02);
-        assert!(all[4].distinct > 5_000);
+        assert!(
+            candidates[0].is_unique && candidates[3].is_monotonic && candidates[2].distinct == 6
+        );
+        assert!(candidates[1].distinct.abs_diff(400) < 20 && candidates[1].top_value.1 < 0.02);
+        assert!(candidates[4].distinct > 5_000);
     }
 
     #[test]
-    fn a_single_column_leaves_no_choice() {
+    fn fewer_than_two_columns_are_rejected() {
         for text in ["", "id", "create table t (", "((", "a, A", "--x,y"] {
             assert!(table(text).is_err(), "{text}");
         }

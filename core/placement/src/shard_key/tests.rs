@@ -17,32 +17,33 @@ fn orders(rows: u64, hot: u64) -> TableSample {
 }
 
 fn requirements(sample: &TableSample, queries: &str) -> ShardingRequirements {
-    let queries = super::parse_queries(queries, &sample.names).expect("the query mix should parse");
-    ShardingRequirements { nodes: 8, target_nodes: 9, queries, guessed: false }
+    let queries =
+        super::parse_queries(queries, &sample.column_names).expect("the query mix should parse");
+    ShardingRequirements { nodes: 8, target_nodes: 9, queries, queries_guessed: false }
 }
 
-fn measured(sample: &TableSample, requirements: &ShardingRequirements) -> Vec<Candidate> {
-    let all = candidates(sample.names.len(), &requirements.queries, false);
-    all.iter().filter_map(|columns| measure(sample, columns, requirements)).collect()
+fn measure_candidates(sample: &TableSample, requirements: &ShardingRequirements) -> Vec<Candidate> {
+    let results = candidates(sample.column_names.len(), &requirements.queries, false);
+    results.iter().filter_map(|columns| measure(sample, columns, requirements)).collect()
 }
 
 #[test]
 fn metrics_match_rows() {
     let sample = orders(50_000, 4);
     let requirements = requirements(&sample, "tenant 70%, order 30%");
-    let all = measured(&sample, &requirements);
+    let results = measure_candidates(&sample, &requirements);
     // No query filters on two columns, so no pair is a candidate.
-    assert_eq!(all.len(), 3);
-    let [order, tenant, region] = [&all[0], &all[1], &all[2]];
+    assert_eq!(results.len(), 3);
+    let [order, tenant, region] = [&results[0], &results[1], &results[2]];
     assert_eq!((order.distinct, tenant.distinct, region.distinct), (50_000, 998, 3));
     assert!(order.is_monotonic && !tenant.is_monotonic && !region.is_monotonic);
     assert!(order.is_unique && !tenant.is_unique && !region.is_unique);
-    assert_eq!(tenant.top.0, "t0");
-    assert!((tenant.top.1 - 0.04).abs() < 1e-9, "{:?}", tenant.top);
+    assert_eq!(tenant.top_value.0, "t0");
+    assert!((tenant.top_value.1 - 0.04).abs() < 1e-9, "{:?}", tenant.top_value);
     assert!((tenant.mean_fan_out - (0.7 + 0.3 * 8.0)).abs() < 1e-9);
     assert!((region.mean_fan_out - 8.0).abs() < 1e-9 && region.single_node_share == 0.0);
     // Growing from 8 to 9 nodes moves a ninth of the rows.
-    assert!((order.moved - 1.0 / 9.0).abs() < 0.01, "{}", order.moved);
+    assert!((order.moved_share - 1.0 / 9.0).abs() < 0.01, "{}", order.moved_share);
     assert!(order.imbalance < 1.05 && region.imbalance > 2.0);
 }
 
@@ -50,30 +51,31 @@ fn metrics_match_rows() {
 fn range_queries_add_range_candidates() {
     let sample = orders(8_000, 25);
     let requirements = requirements(&sample, "order range 70%, tenant range 30%");
-    let all = measured(&sample, &requirements);
-    let [order, tenant] = [&all[3], &all[4]];
+    let results = measure_candidates(&sample, &requirements);
+    let [order, tenant] = [&results[3], &results[4]];
     assert_eq!([&order.key, &tenant.key], [&ShardKey::ranges(0), &ShardKey::ranges(1)]);
-    assert!((order.imbalance - 1.0).abs() < 1e-9 && (order.moved - 1.0 / 9.0).abs() < 0.002);
+    assert!((order.imbalance - 1.0).abs() < 1e-9 && (order.moved_share - 1.0 / 9.0).abs() < 0.002);
     assert!(
         (order.mean_fan_out - (0.7 + 0.3 * 8.0)).abs() < 1e-9
-            && (all[0].mean_fan_out - 8.0).abs() < 1e-9
+            && (results[0].mean_fan_out - 8.0).abs() < 1e-9
     );
     // Rows with the same value stay in one range.
-    assert!(tenant.imbalance >= 2.0 && tenant.distinct == all[1].distinct, "{tenant:?}");
-    let advice = advise(&all, &sample.names, &requirements).expect("the sample has rows");
+    assert!(tenant.imbalance >= 2.0 && tenant.distinct == results[1].distinct, "{tenant:?}");
+    let advice =
+        advise(&results, &sample.column_names, &requirements).expect("the sample has rows");
     assert_eq!(advice.headline, "Shard by ranges of order.");
     assert!(advice.caveats[0].starts_with("Every new row goes to the last node"));
     assert!(!advice.steps.concat().contains("Hash"), "{:?}", advice.steps);
-    let fewer = measure(
+    let scaled_in = measure(
         &sample,
         &ShardKey::ranges(0),
         &ShardingRequirements { target_nodes: 6, ..requirements },
     )
     .expect("the sample has rows");
-    assert!((fewer.moved - 0.25).abs() < 1e-9);
+    assert!((scaled_in.moved_share - 0.25).abs() < 1e-9);
     // Ranks are numeric, not lexicographic: 9 sorts before 10.
     let mut ranks = sample.ranks(0);
-    ranks.retain(|(rank, at)| *rank != u64::from(*at));
+    ranks.retain(|(rank, index)| *rank != u64::from(*index));
     assert_eq!(ranks, []);
 }
 
@@ -82,16 +84,18 @@ fn extra_pairs_do_not_change_advice() {
     let sample = orders(3_000, 33);
     for mix in ["tenant 70%, order 30%", "region", "tenant + region"] {
         let requirements = requirements(&sample, mix);
-        let keys = candidates(sample.names.len(), &requirements.queries, true);
+        let keys = candidates(sample.column_names.len(), &requirements.queries, true);
         assert_eq!(keys[3..], [[0, 1], [0, 2], [1, 2]].map(|pair| ShardKey::hashed(&pair)));
-        let all: Vec<_> =
+        let results: Vec<_> =
             keys.iter().filter_map(|key| measure(&sample, key, &requirements)).collect();
-        assert_eq!(all[3].distinct, 3_000);
-        let [of_all, of_few] = [&all, &measured(&sample, &requirements)].map(|candidates| {
-            let advice = advise(candidates, &sample.names, &requirements).expect("the sample has rows");
-            (advice.headline, advice.reasons, advice.steps, advice.caveats)
-        });
-        assert_eq!(of_all, of_few, "{mix}");
+        assert_eq!(results[3].distinct, 3_000);
+        let [with_all_pairs, with_queried_pairs] =
+            [&results, &measure_candidates(&sample, &requirements)].map(|candidates| {
+                let advice = advise(candidates, &sample.column_names, &requirements)
+                    .expect("the sample has rows");
+                (advice.headline, advice.reasons, advice.steps, advice.caveats)
+            });
+        assert_eq!(with_all_pairs, with_queried_pairs, "{mix}");
     }
 }
 
@@ -99,8 +103,9 @@ fn extra_pairs_do_not_change_advice() {
 fn unique_column_reports_no_top_value() {
     let sample = orders(3_000, 10);
     let requirements = requirements(&sample, "order");
-    let advice = advise(&measured(&sample, &requirements), &sample.names, &requirements)
-        .expect("the sample has rows");
+    let advice =
+        advise(&measure_candidates(&sample, &requirements), &sample.column_names, &requirements)
+            .expect("the sample has rows");
     let reasons = advice.reasons.concat();
     assert!(
         reasons.contains("All values are unique.") && !reasons.contains("frequent"),
@@ -112,7 +117,8 @@ fn unique_column_reports_no_top_value() {
 fn imbalance_matches_direct_count() {
     let sample = orders(3_000, 10);
     let requirements = requirements(&sample, "tenant");
-    let tenant = measure(&sample, &ShardKey::hashed(&[1]), &requirements).expect("the sample has rows");
+    let tenant =
+        measure(&sample, &ShardKey::hashed(&[1]), &requirements).expect("the sample has rows");
     let mut loads = [0_u32; 8];
     for row in 0..3_000_u64 {
         let value = if row % 100 < 10 { 0 } else { 1 + row % 997 };
@@ -127,15 +133,20 @@ fn prefers_most_queried_balanced_key() {
     let sample = orders(50_000, 4);
     let chosen = |mix: &str, sample: &TableSample| {
         let requirements = requirements(sample, mix);
-        let all = measured(sample, &requirements);
-        let advice = advise(&all, &sample.names, &requirements).expect("there are candidates");
-        (advice::candidate_name(&all[advice.ranking[0]], &sample.names), advice)
+        let results = measure_candidates(sample, &requirements);
+        let advice =
+            advise(&results, &sample.column_names, &requirements).expect("there are candidates");
+        (advice::candidate_name(&results[advice.ranking[0]], &sample.column_names), advice)
     };
     let (key, advice) = chosen("tenant 70%, order 30%", &sample);
-    assert_eq!((key.as_str(), advice.is_sound), ("tenant", true));
+    assert_eq!((key.as_str(), advice.is_acceptable), ("tenant", true));
     assert!(advice.reasons[0].starts_with("70 % of the queries"), "{:?}", advice.reasons);
     assert!(advice.caveats[0].starts_with("order would be better"), "{:?}", advice.caveats);
-    assert!(advice.caveats[0].contains("more than 49 % of queries filtered on it and not on tenant; currently 30 % do"));
+    assert!(
+        advice.caveats[0].contains(
+            "more than 49 % of queries filtered on it and not on tenant; currently 30 % do"
+        )
+    );
     assert!(advice.reasons[1].starts_with("The busiest node serves"), "{:?}", advice.reasons);
     assert_eq!(chosen("tenant 40%, order 60%", &sample).0, "order");
     // Isolating a tenant with a third of the rows beats a key that would scatter most queries.
@@ -148,8 +159,15 @@ fn prefers_most_queried_balanced_key() {
     let (_, even) = chosen("tenant 50%, order 50%", &sample);
     assert!(even.caveats[0].contains("is as good"), "{:?}", even.caveats);
     let (_, region) = chosen("region", &orders(50_000, 4));
-    assert!(!region.is_sound && region.ranking[0] != 2, "three distinct values are too few for eight nodes");
-    assert!(region.reasons[0].contains("no query has an equality filter on it"), "{:?}", region.reasons);
+    assert!(
+        !region.is_acceptable && region.ranking[0] != 2,
+        "three distinct values are too few for eight nodes"
+    );
+    assert!(
+        region.reasons[0].contains("no query has an equality filter on it"),
+        "{:?}",
+        region.reasons
+    );
     assert!(region.headline.starts_with("No column is a good shard key."), "{}", region.headline);
     assert_eq!(chosen("tenant 90%, order 10%", &orders(50_000, 15)).0, "tenant");
 }
@@ -158,7 +176,8 @@ fn prefers_most_queried_balanced_key() {
 fn isolating_hot_value_restores_balance() {
     let sample = orders(50_000, 25);
     let requirements = requirements(&sample, "tenant 80%, order 20%");
-    let tenant = measure(&sample, &ShardKey::hashed(&[1]), &requirements).expect("the sample has rows");
+    let tenant =
+        measure(&sample, &ShardKey::hashed(&[1]), &requirements).expect("the sample has rows");
     let isolation =
         tenant.isolation.expect("a value with twice the mean node load should be isolated");
     assert_eq!((isolation.hot_values.len(), isolation.hot_values[0].nodes), (1, 2));
@@ -172,12 +191,16 @@ fn isolating_hot_value_restores_balance() {
     assert!((tenant.peak_query_share - (0.8 * tenant.imbalance / 8.0 + 0.2)).abs() < 1e-9);
     // Isolation needs a hot value and more than one node.
     assert_eq!(
-        measure(&sample, &ShardKey::hashed(&[0]), &requirements).expect("the sample has rows").isolation,
+        measure(&sample, &ShardKey::hashed(&[0]), &requirements)
+            .expect("the sample has rows")
+            .isolation,
         None
     );
     let requirements = ShardingRequirements { nodes: 1, ..requirements };
     assert_eq!(
-        measure(&sample, &ShardKey::hashed(&[1]), &requirements).expect("the sample has rows").isolation,
+        measure(&sample, &ShardKey::hashed(&[1]), &requirements)
+            .expect("the sample has rows")
+            .isolation,
         None
     );
 }
@@ -185,10 +208,13 @@ fn isolating_hot_value_restores_balance() {
 #[test]
 fn headline_flags_guessed_queries() {
     let sample = orders(3_000, 4);
-    let requirements =
-        ShardingRequirements { guessed: true, ..requirements(&sample, "tenant 90%, order 10%") };
-    let advice = advise(&measured(&sample, &requirements), &sample.names, &requirements)
-        .expect("the sample has rows");
+    let requirements = ShardingRequirements {
+        queries_guessed: true,
+        ..requirements(&sample, "tenant 90%, order 10%")
+    };
+    let advice =
+        advise(&measure_candidates(&sample, &requirements), &sample.column_names, &requirements)
+            .expect("the sample has rows");
     assert_eq!(advice.headline, "Assuming the guessed query mix: shard by tenant.");
 }
 
@@ -201,12 +227,12 @@ fn headroom_predicts_imbalance() {
             .and_then(|tenant| tenant.headroom)
             .expect("headroom should be finite")
     };
-    let times = headroom(&sample);
-    assert!(times > 1.0);
+    let growth_factor = headroom(&sample);
+    assert!(growth_factor > 1.0);
     // Growing by the headroom puts the node exactly at the limit.
     let mut text = String::from("order,tenant,region\n");
-    let more = ((times - 1.0) * 2_000.0) as u64;
-    for row in 0..50_000 + more {
+    let extra_rows = ((growth_factor - 1.0) * 2_000.0) as u64;
+    for row in 0..50_000 + extra_rows {
         let tenant = if row >= 50_000 || row % 100 < 4 { 0 } else { 1 + row % 997 };
         text.push_str(&format!("{row},t{tenant},r\n"));
     }
@@ -216,16 +242,20 @@ fn headroom_predicts_imbalance() {
 }
 
 #[test]
-fn the_example_has_an_answer() {
+fn example_table_recommends_shop_id() {
     let table = example::table();
     let mut sample = TableSample::new(table.as_bytes());
     sample.read(table.as_bytes(), true);
     let requirements = requirements(&sample, example::QUERIES);
-    let all = measured(&sample, &requirements);
-    let advice = advise(&all, &sample.names, &requirements).expect("there are candidates");
-    let best = &all[advice.ranking[0]];
-    assert_eq!((candidate_name(best, &sample.names).as_str(), advice.is_sound), ("shop_id", true));
-    assert!(best.top.1 < 0.05 && advice.caveats.len() >= 2, "{best:?} {advice:?}");
+    let results = measure_candidates(&sample, &requirements);
+    let advice =
+        advise(&results, &sample.column_names, &requirements).expect("there are candidates");
+    let best = &results[advice.ranking[0]];
+    assert_eq!(
+        (candidate_name(best, &sample.column_names).as_str(), advice.is_acceptable),
+        ("shop_id", true)
+    );
+    assert!(best.top_value.1 < 0.05 && advice.caveats.len() >= 2, "{best:?} {advice:?}");
 }
 
 #[test]
@@ -237,10 +267,10 @@ fn handles_degenerate_tables() {
             nodes: 0,
             target_nodes: u32::MAX,
             queries: Vec::new(),
-            guessed: false,
+            queries_guessed: false,
         };
-        let all = measured(&sample, &requirements);
-        let advice = advise(&all, &sample.names, &requirements);
-        assert_eq!(advice.is_some(), sample.total_rows > 0 && !all.is_empty(), "{text}");
+        let results = measure_candidates(&sample, &requirements);
+        let advice = advise(&results, &sample.column_names, &requirements);
+        assert_eq!(advice.is_some(), sample.total_rows > 0 && !results.is_empty(), "{text}");
     }
 }

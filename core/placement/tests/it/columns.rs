@@ -24,7 +24,7 @@ proptest! {
         table in table(), chosen in prop::collection::btree_set(0..14_usize, 0..6), scan in any::<bool>(),
     ) {
         let chosen: Vec<usize> = chosen.into_iter().collect();
-        let access = if scan { AccessPattern::Scan } else { AccessPattern::Row };
+        let access = if scan { AccessPattern::Scan } else { AccessPattern::PointLookup };
         let query = Query { columns: chosen.clone(), access, share: 1_000_000 };
         let rest = (0..table.columns.len()).filter(|at| !chosen.contains(at)).collect();
         let groups = vec![chosen, rest];

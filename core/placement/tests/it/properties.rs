@@ -49,7 +49,7 @@ fn minimal_strategy() -> impl Strategy<Value = PlacementStrategy> {
         Just(PlacementStrategy::Anchor { capacity: 64 }),
         (1..30_u32).prop_map(|probes| PlacementStrategy::MultiProbe { probes }),
         (1..2_000_u32)
-            .prop_map(|count| PlacementStrategy::Slots { count, slotting: SlotHash::Even }),
+            .prop_map(|count| PlacementStrategy::Slots { count, slot_hash: SlotHash::Even }),
     ]
 }
 
@@ -60,7 +60,7 @@ fn any_strategy() -> impl Strategy<Value = PlacementStrategy> {
         (2..9_u32).prop_map(|fanout| PlacementStrategy::Skeleton { fanout: fanout }),
         (7..3_000_u32).prop_map(|size| PlacementStrategy::Maglev { size }),
         (1..50_u32).prop_map(|vnodes| PlacementStrategy::Bounded { vnodes, slack_percent: 25 }),
-        Just(PlacementStrategy::Slots { count: 16_384, slotting: SlotHash::Redis }),
+        Just(PlacementStrategy::Slots { count: 16_384, slot_hash: SlotHash::Redis }),
         Just(PlacementStrategy::Range {
             splits: Rc::from([]),
             ranges_per_node: 2,
@@ -230,7 +230,7 @@ proptest! {
     fn shares_cover_the_hash_space(strategy in any_strategy(), nodes in nodes()) {
         let map = PlacementMap::with_nodes(&strategy, &node_specs(&nodes));
         let ids: Vec<NodeId> = (0..nodes.len() as u32).map(NodeId).collect();
-        let sum: u32 = map.shares(&ids).iter().sum();
+        let sum: u32 = map.shares_ppm(&ids).iter().sum();
         // A list without values and a directory without tenants own nothing yet.
         let empty = matches!(strategy, PlacementStrategy::List { .. } | PlacementStrategy::Directory);
         prop_assert!(empty || (999_000..=1_000_000).contains(&sum), "{strategy:?}: {sum}");
@@ -292,8 +292,8 @@ proptest! {
         const REGIONS: [&str; 4] = ["eu", "us", "ap", "br"];
         let texts = |values: &[&str]| values.iter().map(|value| Rc::from(*value)).collect();
         let levels: Rc<[PartitionLevel]> = Rc::from([
-            PartitionLevel { column: "region".into(), part: Some(0), method: PartitionMethod::Values(texts(&REGIONS[..3])) },
-            PartitionLevel { column: "month".into(), part: Some(1), method: PartitionMethod::From(texts(&["03", "06", "09"])) },
+            PartitionLevel { column: "region".into(), part: Some(0), method: PartitionMethod::List(texts(&REGIONS[..3])) },
+            PartitionLevel { column: "month".into(), part: Some(1), method: PartitionMethod::Range(texts(&["03", "06", "09"])) },
             PartitionLevel { column: "user".into(), part: Some(2), method: PartitionMethod::Hash(5) },
         ]);
         let wanted: Vec<&str> = regions.iter().map(|at| REGIONS[*at]).collect();
@@ -350,10 +350,16 @@ fn owners_are_independent_of_join_order() {
         PlacementStrategy::Maglev { size: 4_099 },
         PlacementStrategy::Modulo,
     ] {
-        let (forward_map, backward_map) =
-            (PlacementMap::with_nodes(&strategy, &forward), PlacementMap::with_nodes(&strategy, &backward));
+        let (forward_map, backward_map) = (
+            PlacementMap::with_nodes(&strategy, &forward),
+            PlacementMap::with_nodes(&strategy, &backward),
+        );
         for key in 0..KEYS {
-            assert_eq!(forward_map.owners(hashed_key(key), 3), backward_map.owners(hashed_key(key), 3), "{strategy:?}");
+            assert_eq!(
+                forward_map.owners(hashed_key(key), 3),
+                backward_map.owners(hashed_key(key), 3),
+                "{strategy:?}"
+            );
         }
     }
 }

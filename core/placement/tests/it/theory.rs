@@ -64,7 +64,7 @@ fn counts(map: &PlacementMap, count: usize) -> Vec<f64> {
 struct Table(String);
 
 impl Table {
-    fn line(&mut self, claim: &str, theory: f64, measured: f64, tolerance: f64) {
+    fn check_row(&mut self, claim: &str, theory: f64, measured: f64, tolerance: f64) {
         let _ = writeln!(self.0, "{claim:<58} {theory:>9.4} {measured:>9.4}");
         assert!(
             (measured - theory).abs() <= tolerance,
@@ -74,12 +74,12 @@ impl Table {
 }
 
 #[test]
-fn every_strategy_does_what_its_paper_says() {
+fn strategies_match_theoretical_predictions() {
     let mut table = Table(format!("{:<58} {:>9} {:>9}\n", "claim", "theory", "measured"));
     for count in [4, 10, 100] {
         let n = count as f64;
         let (moved, moved_elsewhere) = measure_join(&Strategy::Modulo, count);
-        table.line(
+        table.check_row(
             &format!("modulo, {count} to {}: moved", count + 1),
             n / (n + 1.0),
             moved,
@@ -94,17 +94,17 @@ fn every_strategy_does_what_its_paper_says() {
             ("multi-probe, 21 probes", Strategy::MultiProbe { probes: 21 }, 0.6),
             (
                 "logical, 10,000 shards",
-                Strategy::Slots { count: 10_000, slotting: SlotHash::Even },
+                Strategy::Slots { count: 10_000, slot_hash: SlotHash::Even },
                 0.06,
             ),
         ] {
             let (moved, moved_elsewhere) = measure_join(&strategy, count);
-            let wanted = 1.0 / (n + 1.0);
-            table.line(
+            let expected = 1.0 / (n + 1.0);
+            table.check_row(
                 &format!("{name}, {count} to {}: moved", count + 1),
-                wanted,
+                expected,
                 moved,
-                wanted * tolerance,
+                expected * tolerance,
             );
             assert!(!moved_elsewhere, "{name}: keys moved between old nodes");
         }
@@ -114,30 +114,31 @@ fn every_strategy_does_what_its_paper_says() {
         let mut sum = 0.0;
         for layout in 0..LAYOUTS {
             let ring = build_map(&Strategy::ring(vnodes), layout, &[100; 100]);
-            let shares: Vec<f64> = ring.shares(&nodes(100)).into_iter().map(f64::from).collect();
+            let shares: Vec<f64> =
+                ring.shares_ppm(&nodes(100)).into_iter().map(f64::from).collect();
             sum += evenness(&shares).0;
         }
         let theory = (99.0 / (100.0 * f64::from(vnodes) + 1.0)).sqrt();
         let claim = format!("ring, 100 nodes, {vnodes} vnodes: stddev/mean");
-        table.line(&claim, theory, sum / f64::from(LAYOUTS), theory * 0.12);
+        table.check_row(&claim, theory, sum / f64::from(LAYOUTS), theory * 0.12);
     }
     let (spread, _) = evenness(&counts(&build_map(&Strategy::Jump, 0, &[100; 100]), 100));
-    table.line("jump, 100 nodes: stddev/mean (binomial)", 0.0222, spread, 0.005);
-    for (count, size, extra) in
+    table.check_row("jump, 100 nodes: stddev/mean (binomial)", 0.0222, spread, 0.005);
+    for (count, size, excess_movement) in
         [(10, 65_537, 0.0024), (100, 65_537, 0.0055), (100, 655_373, 0.0015)]
     {
         let strategy = Strategy::Maglev { size };
-        let shares = build_map(&strategy, 0, &vec![100; count]);
+        let map = build_map(&strategy, 0, &vec![100; count]);
         let slots: Vec<usize> = nodes(count)
             .iter()
-            .map(|node| shares.partition_owners().iter().filter(|owner| *owner == node).count())
+            .map(|node| map.partition_owners().iter().filter(|owner| *owner == node).count())
             .collect();
-        let apart = slots.iter().max().unwrap_or(&0) - slots.iter().min().unwrap_or(&0);
-        assert!(apart <= 1, "slots differ by {apart}");
+        let difference = slots.iter().max().unwrap_or(&0) - slots.iter().min().unwrap_or(&0);
+        assert!(difference <= 1, "slots differ by {difference}");
         let (moved, _) = measure_join(&strategy, count);
-        let theory = 1.0 / (count as f64 + 1.0) + extra;
+        let theory = 1.0 / (count as f64 + 1.0) + excess_movement;
         let claim = format!("maglev, {count} nodes, {size} slots: moved by a join");
-        table.line(&claim, theory, moved, 0.004);
+        table.check_row(&claim, theory, moved, 0.004);
     }
     for (slack_percent, theory) in [(10, 1.1), (25, 1.25), (50, 1.5), (100, 2.0)] {
         let mut ring = Bounded::new(1, slack_percent);
@@ -152,20 +153,20 @@ fn every_strategy_does_what_its_paper_says() {
         let max = ring.loads().values().max().copied().unwrap_or(0);
         assert!(max <= ring.bound(KEYS as u32));
         let claim = format!("bounded, {slack_percent} % slack, one vnode: max/mean");
-        table.line(&claim, theory, f64::from(max) * 100.0 / KEYS as f64, 0.001);
+        table.check_row(&claim, theory, f64::from(max) * 100.0 / KEYS as f64, 0.001);
     }
     for (probes, theory) in [(3, 1.5), (5, 1.25), (11, 1.1), (21, 1.05)] {
         let layout = |layout| build_map(&Strategy::MultiProbe { probes }, layout, &[100; 100]);
-        let peak = |at| evenness(&counts(&layout(at), 100)).1;
+        let peak = |layout_index| evenness(&counts(&layout(layout_index), 100)).1;
         let claim = format!("multi-probe, {probes} probes: max/mean");
         // With 2,000 keys per node, sampling noise raises the peak by a few percent.
-        table.line(&claim, theory, (0..6).map(peak).sum::<f64>() / 6.0, 0.12);
+        table.check_row(&claim, theory, (0..6).map(peak).sum::<f64>() / 6.0, 0.12);
     }
     let weighted = build_map(&Strategy::Rendezvous, 0, &[100, 200, 300, 400]);
     for (node, count) in counts(&weighted, 4).into_iter().enumerate() {
         let theory = (node + 1) as f64 / 10.0;
         let claim = format!("rendezvous, weights 1 2 3 4: share of n{}", node + 1);
-        table.line(&claim, theory, count / KEYS as f64, 0.004);
+        table.check_row(&claim, theory, count / KEYS as f64, 0.004);
     }
     insta::assert_snapshot!("theory", table.0);
 }

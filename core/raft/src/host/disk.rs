@@ -57,12 +57,12 @@ impl<P: Payload> Durable<P> {
 
     /// Corrupts a record of one group. Returns false if there is none.
     pub(super) fn corrupt(&mut self, rng: &mut Rng) -> bool {
-        let at = rng.below(self.groups.len() as u64) as usize;
+        let start = rng.below(self.groups.len() as u64) as usize;
         // Try each group, starting from a random one.
         let count = self.groups.len();
-        let order: Vec<GroupId> = self.groups.keys().copied().collect();
+        let group_ids: Vec<GroupId> = self.groups.keys().copied().collect();
         (0..count).any(|step| {
-            let group = order[(at + step) % count];
+            let group = group_ids[(start + step) % count];
             self.groups.get_mut(&group).is_some_and(|storage| storage.disk.corrupt(rng))
         })
     }
@@ -90,15 +90,17 @@ const ID_RECORD_BYTES: u64 = 8;
 impl<P: Payload> Write<P> {
     #[must_use]
     pub fn bytes(&self) -> u64 {
-        let part = |(_, change): &(GroupId, GroupWrite<P>)| {
+        let part_bytes = |(_, change): &(GroupId, GroupWrite<P>)| {
             PART_HEADER_BYTES
                 + match change {
                     GroupWrite::Raft(write) => write.bytes(),
-                    GroupWrite::Create(members, _) => ID_RECORD_BYTES + NODE_ID_BYTES * members.all_nodes().count() as u64,
+                    GroupWrite::Create(members, _) => {
+                        ID_RECORD_BYTES + NODE_ID_BYTES * members.all_nodes().count() as u64
+                    }
                     GroupWrite::Destroy(_) | GroupWrite::SetDiskId(_) => ID_RECORD_BYTES,
                 }
         };
-        self.parts.iter().map(part).sum()
+        self.parts.iter().map(part_bytes).sum()
     }
 
     pub fn apply(self, durable: &mut Durable<P>) {

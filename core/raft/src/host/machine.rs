@@ -64,7 +64,7 @@ impl<A: App> Machine for Host<A> {
     }
 
     fn message_entries(message: &Rc<Envelope<A>>) -> u64 {
-        message.entries()
+        message.entry_count()
     }
 
     fn write_bytes(write: &Write<A>) -> u64 {
@@ -88,8 +88,8 @@ impl<A: App> Host<A> {
                 }
             }
         }
-        if let Some(pulse) = envelope.liveness {
-            self.on_liveness_heartbeat(from, pulse);
+        if let Some(heartbeat) = envelope.liveness {
+            self.on_liveness_heartbeat(from, heartbeat);
         }
     }
 
@@ -101,8 +101,8 @@ impl<A: App> Host<A> {
         ctx: &mut HostContext<'_, A>,
     ) {
         if let Some(tombstone) = self.tombstones.get(&group) {
-            let gone = GroupMessage::ReplicaDestroyed(tombstone.replica);
-            self.outbox.send(from, group, gone, true);
+            let reply = GroupMessage::ReplicaDestroyed(tombstone.replica);
+            self.outbox.send(from, group, reply, true);
             return;
         }
         let quiesced = self.member(group).filter(|member| member.quiesced);
@@ -163,12 +163,12 @@ impl<A: App> Host<A> {
             Request::Group(group, request) => self.on_group_request(id, group, request, ctx),
             Request::Create(group, voters) => Some(self.create(group, voters, self.wiped, ctx)),
             Request::Bootstrap(group, voters) => Some(self.create(group, voters, false, ctx)),
-            Request::SetDiskId(name) => {
-                self.outbox.write(GroupId::default(), GroupWrite::SetDiskId(name));
+            Request::SetDiskId(disk_id) => {
+                self.outbox.write(GroupId::default(), GroupWrite::SetDiskId(disk_id));
                 Some(Reply::Accepted)
             }
             Request::Destroy(group) => {
-                Some(if self.destroy(group, ctx) { Reply::Accepted } else { Reply::NoGroup })
+                Some(if self.destroy(group, ctx) { Reply::Accepted } else { Reply::UnknownGroup })
             }
         };
         if let Some(reply) = reply {
@@ -189,7 +189,7 @@ impl<A: App> Host<A> {
         match self
             .step_group(group, ctx, |node, node_ctx| node.handle_request(id, request, node_ctx))
         {
-            None => Some(Reply::NoGroup),
+            None => Some(Reply::UnknownGroup),
             Some(RaftReply::Accepted) if is_read => None,
             Some(reply) => Some(Reply::Group(reply)),
         }

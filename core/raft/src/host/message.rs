@@ -48,11 +48,11 @@ pub enum GroupMessage<P: Payload> {
 }
 
 tagged!(GroupMessage<P> where P: Payload {
-    0 Raft(a),
+    0 Raft(payload),
     1 Quiesce { term, to, last },
-    2 CheckQuiesced(a),
-    3 Unquiesce(a),
-    4 ReplicaDestroyed(a),
+    2 CheckQuiesced(payload),
+    3 Unquiesce(payload),
+    4 ReplicaDestroyed(payload),
 });
 
 const HEADER_BYTES: u64 = 32;
@@ -64,23 +64,23 @@ const CONTROL_ITEM_BYTES: u64 = 8;
 impl<P: Payload> Envelope<P> {
     #[must_use]
     pub fn bytes(&self) -> u64 {
-        let item = |(_, message): &(GroupId, GroupMessage<P>)| match message {
+        let item_bytes = |(_, message): &(GroupId, GroupMessage<P>)| match message {
             GroupMessage::Raft(message) => ITEM_HEADER_BYTES + message.payload_bytes(),
             GroupMessage::Quiesce { .. } => ITEM_HEADER_BYTES,
             GroupMessage::CheckQuiesced(_)
             | GroupMessage::Unquiesce(_)
             | GroupMessage::ReplicaDestroyed(_) => CONTROL_ITEM_BYTES,
         };
-        HEADER_BYTES + self.items.iter().map(item).sum::<u64>()
+        HEADER_BYTES + self.items.iter().map(item_bytes).sum::<u64>()
     }
 
     #[must_use]
-    pub fn entries(&self) -> u64 {
-        let item = |(_, message): &(GroupId, GroupMessage<P>)| match message {
-            GroupMessage::Raft(message) => message.entries(),
+    pub fn entry_count(&self) -> u64 {
+        let entry_count = |(_, message): &(GroupId, GroupMessage<P>)| match message {
+            GroupMessage::Raft(message) => message.entry_count(),
             _ => 0,
         };
-        self.items.iter().map(item).sum()
+        self.items.iter().map(entry_count).sum()
     }
 }
 
@@ -97,7 +97,7 @@ pub enum Timer {
 tagged!(Timer {
     0 Tick,
     1 Flush,
-    2 Stored(a),
+    2 Stored(payload),
 });
 
 #[derive(Clone, Debug, PartialEq)]
@@ -115,24 +115,24 @@ pub enum Request<P: Payload> {
 tagged!(Request<P> where P: Payload {
     0 Group(a, b),
     1 Create(a, b),
-    2 Destroy(a),
+    2 Destroy(payload),
     3 Bootstrap(a, b),
-    4 SetDiskId(a),
+    4 SetDiskId(payload),
 });
 
 #[derive(Clone, Debug, PartialEq)]
 pub enum Reply {
     Group(RaftReply),
     Accepted,
-    NoGroup,
-    Exists,
+    UnknownGroup,
+    AlreadyExists,
 }
 
 tagged!(Reply {
-    0 Group(a),
+    0 Group(payload),
     1 Accepted,
-    2 NoGroup,
-    3 Exists,
+    2 UnknownGroup,
+    3 AlreadyExists,
 });
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

@@ -103,7 +103,7 @@ pub struct GroupReplica<A: App> {
     /// Consecutive heartbeats during which the group was idle.
     idle_ticks: u32,
     /// The last log entry as of the previous heartbeat.
-    last: EntryId,
+    last_entry: EntryId,
     replica: Replica<A>,
     rng: Rng,
 }
@@ -172,7 +172,7 @@ impl<A: App> Host<A> {
             }
         }
         for (group, storage) in durable.groups.iter() {
-            let initial = config.groups.iter().find(|(founded, _)| founded == group);
+            let initial = config.groups.iter().find(|(id, _)| id == group);
             let members = storage.members.as_ref().or(initial.map(|(_, members)| members));
             // A group without members is the remnant of a creation interrupted by a crash.
             if let Some(members) = members {
@@ -204,7 +204,7 @@ impl<A: App> Host<A> {
             generation: self.last_generation,
             quiesced: false,
             idle_ticks: 0,
-            last: EntryId::default(),
+            last_entry: EntryId::default(),
         };
         self.members.insert(group, Box::new(member));
         self.step_group(group, ctx, |_, _| {});
@@ -280,7 +280,7 @@ impl<A: App> Host<A> {
         ctx: &mut HostContext<'_, A>,
     ) -> Reply {
         if self.members.contains_key(&group) {
-            return Reply::Exists;
+            return Reply::AlreadyExists;
         }
         let members = Rc::new(Membership::from_voters(voters));
         let mut rng = Rng::derive(mix(self.incarnation ^ u64::from(group.0)), ctx.now.0);
@@ -367,8 +367,8 @@ fn effect_sink<A: App>(
             outbox.fence = true;
             after_write = true;
         }
-        Effect::SetTimer { timer: super::Timer::Stored(number), .. } => {
-            outbox.track_write(group, generation, number);
+        Effect::SetTimer { timer: super::Timer::Stored(write_seq), .. } => {
+            outbox.track_write(group, generation, write_seq);
         }
         Effect::SetTimer { timer, after } => timers.arm(group, timer, after),
         Effect::CancelTimer(timer) => timers.disarm(group, timer),

@@ -27,18 +27,20 @@ struct PeerBatches<A: App> {
 
 impl<A: App> PeerBatches<A> {
     #[inline]
-    fn to(&mut self, peer: NodeId) -> &mut PeerBatch<A> {
+    fn batch_for(&mut self, peer: NodeId) -> &mut PeerBatch<A> {
         let active = &self.batches[..self.active];
-        let at = active.iter().take_while(|batch| batch.to < peer).count();
-        if active.get(at).is_none_or(|batch| batch.to != peer) {
+        let position = active.iter().take_while(|batch| batch.to < peer).count();
+        if active.get(position).is_none_or(|batch| batch.to != peer) {
             if self.active == self.batches.len() {
                 self.batches.push(PeerBatch { to: peer, liveness: None, items: Vec::new() });
             }
-            (at..self.active).rev().for_each(|at| self.batches.swap(at, at + 1));
-            self.batches[at].to = peer;
+            (position..self.active)
+                .rev()
+                .for_each(|position| self.batches.swap(position, position + 1));
+            self.batches[position].to = peer;
             self.active += 1;
         }
-        &mut self.batches[at]
+        &mut self.batches[position]
     }
 
     fn send_all(&mut self, incarnation: u64, ctx: &mut HostContext<'_, A>) {
@@ -47,7 +49,7 @@ impl<A: App> PeerBatches<A> {
         {
             let items = match items.len() {
                 0 if liveness.is_none() => continue,
-                0 | 1 => items.pop().map_or_else(SmallVec::new, |one| SmallVec::from([one])),
+                0 | 1 => items.pop().map_or_else(SmallVec::new, |item| SmallVec::from([item])),
                 // `split_off` preserves the batch's capacity.
                 _ => SmallVec::from_vec(items.split_off(0)),
             };
@@ -106,11 +108,11 @@ impl<A: App> Outbox<A> {
         after_write: bool,
     ) {
         let batches = if after_write { &mut self.deferred } else { &mut self.immediate };
-        batches.to(to).items.push((group, item));
+        batches.batch_for(to).items.push((group, item));
     }
 
     pub(super) fn liveness(&mut self, to: NodeId, liveness: LivenessHeartbeat) {
-        self.immediate.to(to).liveness = Some(liveness);
+        self.immediate.batch_for(to).liveness = Some(liveness);
     }
 
     pub(super) fn write(&mut self, group: GroupId, change: GroupWrite<A>) {
@@ -134,7 +136,7 @@ impl<A: App> Outbox<A> {
     /// honor.
     pub(super) fn discard_deferred(&mut self, group: GroupId) {
         for batch in &mut self.deferred.batches {
-            batch.items.retain(|(of, _)| *of != group);
+            batch.items.retain(|(item_group, _)| *item_group != group);
         }
     }
 
@@ -187,8 +189,9 @@ impl<A: App> Outbox<A> {
 
     /// Pops the next node write contained in a batch up to `seq`.
     pub(super) fn pop_completed(&mut self, seq: u32) -> Option<NodeWriteId> {
-        let completed =
-            self.inflight_writes.pop_front_if(|(batch_seq, _)| batch_seq.wrapping_sub(seq) as i32 <= 0);
+        let completed = self
+            .inflight_writes
+            .pop_front_if(|(batch_seq, _)| batch_seq.wrapping_sub(seq) as i32 <= 0);
         completed.map(|(_, completed)| completed)
     }
 }

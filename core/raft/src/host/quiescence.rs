@@ -64,8 +64,8 @@ pub(super) struct Peers {
 impl Peers {
     /// The next liveness heartbeat or peer timeout.
     pub(super) fn next_deadline(&self, timeout: Duration) -> Option<Time> {
-        let related = self.by_id.values().filter(|peer| peer.shares_quiesced_groups());
-        related.fold(self.next_heartbeat, |due, peer| {
+        let monitored = self.by_id.values().filter(|peer| peer.shares_quiesced_groups());
+        monitored.fold(self.next_heartbeat, |due, peer| {
             Time::earlier(due, Some(peer.last_contact + timeout))
         })
     }
@@ -85,20 +85,21 @@ fn group_digest(group: GroupId, term: Term) -> u64 {
 impl<A: App> Host<A> {
     /// Called when a leader's heartbeat is due. Returns true if the group quiesced instead.
     pub(super) fn try_quiesce(&mut self, group: GroupId, ctx: &mut HostContext<'_, A>) -> bool {
-        let after = self.config.quiesce_after;
+        let required_idle_ticks = self.config.quiesce_after;
         let timeout = self.config.raft.min_election_timeout();
         let (now, peers) = (self.timers.now(), &self.peers);
         let Some(member) = self.members.get_mut(&group) else { return false };
         let node = member.replica.node();
-        let contacted =
-            |peer| peers.last_contact(peer).is_some_and(|contacted| now.since(contacted) < timeout);
-        let idle = after > 0
-            && node.log.last() == member.last
+        let is_live = |peer| {
+            peers.last_contact(peer).is_some_and(|last_contact| now.since(last_contact) < timeout)
+        };
+        let idle = required_idle_ticks > 0
+            && node.log.last() == member.last_entry
             && node.leader_can_quiesce()
-            && node.progress().iter().all(|(peer, _)| contacted(*peer));
-        member.last = node.log.last();
+            && node.progress().iter().all(|(peer, _)| is_live(*peer));
+        member.last_entry = node.log.last();
         member.idle_ticks = if idle { member.idle_ticks + 1 } else { 0 };
-        if !idle || member.idle_ticks < after {
+        if !idle || member.idle_ticks < required_idle_ticks {
             return false;
         }
         let (term, last) = (node.term, node.log.last());
@@ -120,9 +121,10 @@ impl<A: App> Host<A> {
         let (term, to, last) = request;
         let Some(member) = self.members.get(&group) else { return };
         let node = member.node();
-        let agrees = node.leader == Some(from) && (node.term, node.replica) == (term, to);
+        let from_current_leader =
+            node.leader == Some(from) && (node.term, node.replica) == (term, to);
         if member.quiesced
-            || !agrees
+            || !from_current_leader
             || !node.follower_can_quiesce(last)
             || self.config.quiesce_after == 0
         {
@@ -193,11 +195,14 @@ impl<A: App> Host<A> {
     /// Wakes the quiesced groups that depend on `peer`.
     #[cold]
     fn on_peer_lost(&mut self, peer: NodeId, ctx: &mut HostContext<'_, A>) {
-        let relies = |node: &Node<A>| match node.role {
+        let depends_on_peer = |node: &Node<A>| match node.role {
             Role::Leader => node.progress().iter().any(|(other, _)| *other == peer),
             _ => node.leader == Some(peer),
         };
-        let affected = self.members.iter().filter(|(_, it)| it.quiesced && relies(it.node()));
+        let affected = self
+            .members
+            .iter()
+            .filter(|(_, member)| member.quiesced && depends_on_peer(member.node()));
         let affected: Vec<GroupId> = affected.map(|(group, _)| *group).collect();
         for group in affected {
             self.wake(group, WakeReason::PeerLost, ctx);
@@ -211,7 +216,7 @@ impl<A: App> Host<A> {
         ctx: &mut HostContext<'_, A>,
     ) {
         let mut peer = self.peers.by_id.entry(from).or_default();
-        if peer.incarnation.is_some_and(|known| known != incarnation) {
+        if peer.incarnation.is_some_and(|previous| previous != incarnation) {
             // Wake first, so that election timers resume from the last contact with the old
             // incarnation.
             self.on_peer_lost(from, ctx);
@@ -246,7 +251,8 @@ impl<A: App> Host<A> {
         for (node, peer) in
             self.peers.by_id.iter().filter(|(_, peer)| peer.shares_quiesced_groups())
         {
-            self.outbox.liveness(*node, LivenessHeartbeat { quiesced_digest: peer.led_locally.digest });
+            self.outbox
+                .liveness(*node, LivenessHeartbeat { quiesced_digest: peer.led_locally.digest });
         }
     }
 
@@ -269,9 +275,9 @@ impl<A: App> Host<A> {
 
     #[cold]
     pub(super) fn on_check_quiesced(&mut self, from: NodeId, group: GroupId, term: Term) {
-        let leads = |node: &Node<A>| node.role == Role::Leader && node.term == term;
+        let is_leader_in_term = |node: &Node<A>| node.role == Role::Leader && node.term == term;
         let member = self.members.get(&group);
-        if !member.is_some_and(|member| member.quiesced && leads(member.node())) {
+        if !member.is_some_and(|member| member.quiesced && is_leader_in_term(member.node())) {
             self.outbox.send(from, group, GroupMessage::Unquiesce(term), false);
         }
     }
@@ -284,8 +290,8 @@ impl<A: App> Host<A> {
         term: Term,
         ctx: &mut HostContext<'_, A>,
     ) {
-        let follows = |node: &Node<A>| node.leader == Some(from) && node.term == term;
-        if self.members.get(&group).is_some_and(|member| follows(member.node())) {
+        let follows_sender = |node: &Node<A>| node.leader == Some(from) && node.term == term;
+        if self.members.get(&group).is_some_and(|member| follows_sender(member.node())) {
             self.wake(group, WakeReason::LeaderNotQuiesced, ctx);
         }
     }
@@ -296,18 +302,19 @@ impl<P: Payload> Node<P> {
     /// it.
     pub(super) fn is_redundant_reply(&self, from: NodeId, message: &Message<P>) -> bool {
         let is_reply = matches!(message.body, Body::HeartbeatReply { .. } | Body::Appended { .. });
-        let known = self.progress().iter().find(|(peer, _)| *peer == from);
+        let sender = self.progress().iter().find(|(peer, _)| *peer == from);
         is_reply
             && message.term == self.term
-            && known.is_some_and(|(_, progress)| progress.replica == message.replica)
+            && sender.is_some_and(|(_, progress)| progress.replica == message.replica)
     }
 
     /// Whether no write or incoming snapshot is pending.
     fn is_io_idle(&self) -> bool {
-        let disk = &self.write_state;
-        let written =
-            disk.issued == disk.completed && !disk.hard_state_dirty && disk.barrier.is_none();
-        written && self.incoming_snapshot.is_none()
+        let writes = &self.write_state;
+        let all_durable = writes.issued == writes.completed
+            && !writes.hard_state_dirty
+            && writes.barrier.is_none();
+        all_durable && self.incoming_snapshot.is_none()
     }
 
     /// A forwarded read does not prevent quiescence: its reply, if any, wakes the group.
@@ -320,7 +327,7 @@ impl<P: Payload> Node<P> {
         let members = self.members();
         let membership_stable = !members.is_joint()
             && members.target.is_none()
-            && members.readmitted.iter().all(|returned| !returned.pending_promotion);
+            && members.readmitted.iter().all(|replica| !replica.pending_promotion);
         let caught_up = |(node, progress): &(NodeId, super::super::progress::Progress<P>)| {
             self.counts_toward_quorum(*node, progress)
                 && progress.matched == last
@@ -351,8 +358,11 @@ impl<P: Payload> Node<P> {
         }
         self.last_leader_contact = self.last_leader_contact.max(last_contact);
         self.election_timer.started_at = last_contact
-            .map_or(self.election_timer.started_at, |last_contact| self.election_timer.started_at.max(last_contact));
-        let remaining = (self.election_timer.started_at + self.election_timer.timeout).since(ctx.now);
+            .map_or(self.election_timer.started_at, |last_contact| {
+                self.election_timer.started_at.max(last_contact)
+            });
+        let remaining =
+            (self.election_timer.started_at + self.election_timer.timeout).since(ctx.now);
         ctx.set_timer(Timer::Election, remaining);
     }
 }

@@ -34,8 +34,8 @@ impl<P: Payload> Envelope<P> {
 
     /// How the UI draws the envelope. Called every frame, so it builds no summary.
     #[must_use]
-    pub fn form(&self) -> MessageClass {
-        self.message_kind().map_or(MessageClass::Heartbeat, MessageKind::form)
+    pub fn message_class(&self) -> MessageClass {
+        self.message_kind().map_or(MessageClass::Heartbeat, MessageKind::message_class)
     }
 }
 
@@ -57,8 +57,8 @@ impl EnvelopeSummary {
     }
 
     #[must_use]
-    pub fn form(&self) -> MessageClass {
-        self.message_kind.map_or(MessageClass::Heartbeat, MessageKind::form)
+    pub fn message_class(&self) -> MessageClass {
+        self.message_kind.map_or(MessageClass::Heartbeat, MessageKind::message_class)
     }
 
     /// The group of each item.

@@ -5,7 +5,7 @@ use super::{
     Write,
 };
 use crate::machine::{Reply as RaftReply, Request as RaftRequest};
-use crate::tests::Numbers;
+use crate::tests::TestPayload;
 use crate::{Entry, EntryData, EntryId, Index, Membership, RaftEvent, Role, Term};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
@@ -16,7 +16,7 @@ use shardlab_sim::{
     SimEventKind, World,
 };
 
-impl App for Numbers {
+impl App for TestPayload {
     type Output = ();
     type Options = ();
 
@@ -28,16 +28,16 @@ impl App for Numbers {
     }
 }
 
-type Events = Vec<Event<Host<Numbers>>>;
+type Events = Vec<Event<Host<TestPayload>>>;
 
 struct TestCluster {
-    world: World<Host<Numbers>>,
-    out: Events,
+    world: World<Host<TestPayload>>,
+    events: Events,
 }
 
 impl TestCluster {
     /// Every group has a replica on every host.
-    fn new(seed: u64, hosts: u32, groups: u32, change: impl Fn(&mut Config)) -> Self {
+    fn new(seed: u64, hosts: u32, groups: u32, configure: impl Fn(&mut Config)) -> Self {
         // Constant latency keeps each group's timing independent of other traffic.
         let latency = DelayDistribution::Constant(Duration::millis(1));
         let mut world =
@@ -45,38 +45,38 @@ impl TestCluster {
         let members = Rc::new(Membership::from_voters((0..hosts).map(NodeId)));
         for host in 0..hosts {
             let groups = (0..groups).map(|group| (GroupId(group), members.clone())).collect();
-            let chance = Rng::derive(seed, u64::from(host)).next_u64();
-            let mut config = Config { groups, seed: chance, ..Config::default() };
-            change(&mut config);
+            let host_seed = Rng::derive(seed, u64::from(host)).next_u64();
+            let mut config = Config { groups, seed: host_seed, ..Config::default() };
+            configure(&mut config);
             assert_eq!(config.raft.validate(), Ok(()));
             world.add(u64::from(host), Rc::new(config), DiskProfile::default());
         }
-        let mut out = Vec::new();
+        let mut events = Vec::new();
         for host in 0..hosts {
-            world.start(NodeId(host), &mut out);
+            world.start(NodeId(host), &mut events);
         }
-        Self { world, out }
+        Self { world, events }
     }
 
     fn run(&mut self, duration: Duration) {
         let until = self.world.now() + duration;
         while self.world.next_due().is_some_and(|due| due <= until) {
-            self.world.step(&mut self.out);
+            self.world.step(&mut self.events);
         }
         self.world.advance_to(until);
     }
 
     fn leaders(&self, group: u32) -> Vec<NodeId> {
         let hosts = (0..self.world.len() as u32).map(NodeId);
-        let leads = |host: &NodeId| {
+        let is_leader = |host: &NodeId| {
             let member = self.world.machine(*host).and_then(|it| it.member(GroupId(group)));
             member.is_some_and(|member| member.node().role() == Role::Leader)
         };
-        hosts.filter(leads).collect()
+        hosts.filter(is_leader).collect()
     }
 
-    fn send_request(&mut self, host: NodeId, group: u32, request: RaftRequest<Numbers>) {
-        self.world.request(host, Request::Group(GroupId(group), request), &mut self.out);
+    fn send_request(&mut self, host: NodeId, group: u32, request: RaftRequest<TestPayload>) {
+        self.world.request(host, Request::Group(GroupId(group), request), &mut self.events);
     }
 
     fn propose(&mut self, group: u32, number: u32) {
@@ -90,7 +90,7 @@ impl TestCluster {
     }
 
     /// Number of groups quiesced on all hosts.
-    fn quiesced(&self, groups: u32) -> usize {
+    fn quiesced_count(&self, groups: u32) -> usize {
         let quiesced = |group: &u32| {
             let mut hosts =
                 (0..self.world.len() as u32).filter_map(|it| self.world.machine(NodeId(it)));
@@ -101,18 +101,18 @@ impl TestCluster {
         (0..groups).filter(quiesced).count()
     }
 
-    fn sent(&self) -> usize {
-        self.out.iter().filter(|event| matches!(event.kind, SimEventKind::Sent { .. })).count()
+    fn sent_count(&self) -> usize {
+        self.events.iter().filter(|event| matches!(event.kind, SimEventKind::Sent { .. })).count()
     }
 
-    fn group_events(&self, group: u32) -> Vec<(Time, NodeId, RaftEvent<Numbers>)> {
-        let of = |event: &Event<Host<Numbers>>| match &event.kind {
-            SimEventKind::Traced(HostEvent::Raft(GroupId(of), note)) if *of == group => {
-                Some((event.at, event.node, note.clone()))
+    fn group_events(&self, group: u32) -> Vec<(Time, NodeId, RaftEvent<TestPayload>)> {
+        let event_in_group = |event: &Event<Host<TestPayload>>| match &event.kind {
+            SimEventKind::Traced(HostEvent::Raft(GroupId(id), raft_event)) if *id == group => {
+                Some((event.at, event.node, raft_event.clone()))
             }
             _ => None,
         };
-        self.out.iter().filter_map(of).collect()
+        self.events.iter().filter_map(event_in_group).collect()
     }
 }
 
@@ -139,27 +139,29 @@ fn duplicate_ack_waits_for_batched_write() {
     let mut cluster = TestCluster::new(7, 3, 2, |_| {});
     cluster.run(Duration::seconds(2));
     let leader = cluster.leaders(0)[0];
-    let duplicate_all = LinkChange { duplicate: Some(1_000_000), ..LinkChange::default() };
+    let duplicate_all = LinkChange { duplicate_ppm: Some(1_000_000), ..LinkChange::default() };
     let all = || NodeSelector::AllExcept(Vec::new());
-    cluster.world.add_rule(LinkRule { from: all(), to: all(), change: duplicate_all }, &mut cluster.out);
-    let sync = DelayDistribution::Constant(Duration::millis(50));
+    cluster
+        .world
+        .add_rule(LinkRule { from: all(), to: all(), change: duplicate_all }, &mut cluster.events);
+    let sync_latency = DelayDistribution::Constant(Duration::millis(50));
     for host in (0..3).map(NodeId) {
-        let disk = DiskProfile { sync, group_commit: false, ..DiskProfile::default() };
-        cluster.world.set_disk(host, disk, &mut cluster.out);
+        let disk = DiskProfile { sync_latency, group_commit: false, ..DiskProfile::default() };
+        cluster.world.set_disk(host, disk, &mut cluster.events);
     }
-    cluster.out.clear();
+    cluster.events.clear();
     cluster.propose(0, 1);
     cluster.run(Duration::seconds(1));
-    let acks = |item: &(GroupId, super::GroupMessage<Numbers>)| matches!(&item.1, super::GroupMessage::Raft(said) if matches!(said.body, crate::Body::Appended { .. }));
+    let is_ack = |item: &(GroupId, super::GroupMessage<TestPayload>)| matches!(&item.1, super::GroupMessage::Raft(message) if matches!(message.body, crate::Body::Appended { .. }));
     let mut writes = [0; 3];
     let mut acked = 0;
-    for event in &cluster.out {
+    for event in &cluster.events {
         match &event.kind {
             SimEventKind::WriteCompleted { bytes } => {
                 assert!(*bytes > 0);
                 writes[event.node.index()] += 1;
             }
-            SimEventKind::Sent { message, .. } if message.items.iter().any(acks) => {
+            SimEventKind::Sent { message, .. } if message.items.iter().any(is_ack) => {
                 assert!(event.node != leader && writes[event.node.index()] > 0, "{event:?}");
                 acked += 1;
             }
@@ -180,9 +182,9 @@ fn groups_are_independent() {
             cluster.run(Duration::millis(20));
         }
         let leader = cluster.leaders(0)[0];
-        cluster.world.crash(leader, &mut cluster.out);
+        cluster.world.crash(leader, &mut cluster.events);
         cluster.run(Duration::seconds(1));
-        cluster.world.start(leader, &mut cluster.out);
+        cluster.world.start(leader, &mut cluster.events);
         cluster.run(Duration::seconds(1));
         cluster
     };
@@ -195,36 +197,49 @@ fn groups_are_independent() {
 
 #[test]
 fn idle_groups_quiesce() {
-    let cost = |groups, quiesce_after| {
+    let count_events_and_messages = |groups, quiesce_after| {
         let mut cluster =
             TestCluster::new(1, 3, groups, |config| config.quiesce_after = quiesce_after);
         cluster.run(Duration::seconds(5));
-        assert_eq!(cluster.quiesced(groups), if quiesce_after > 0 { groups as usize } else { 0 });
-        cluster.out.clear();
+        assert_eq!(
+            cluster.quiesced_count(groups),
+            if quiesce_after > 0 { groups as usize } else { 0 }
+        );
+        cluster.events.clear();
         cluster.run(Duration::seconds(1));
-        (cluster.out.len(), cluster.sent())
+        (cluster.events.len(), cluster.sent_count())
     };
-    let (one, awake, quiesced) = (cost(1, 0), cost(100, 0), cost(100, 8));
-    assert!(quiesced.0 <= 3 * one.0, "100 quiesced groups: {quiesced:?}, one group: {one:?}");
-    assert!(awake.0 <= 4 * one.0, "100 awake groups: {awake:?}, one group: {one:?}");
+    let (single_group, awake, quiesced) = (
+        count_events_and_messages(1, 0),
+        count_events_and_messages(100, 0),
+        count_events_and_messages(100, 8),
+    );
+    assert!(
+        quiesced.0 <= 3 * single_group.0,
+        "100 quiesced groups: {quiesced:?}, one group: {single_group:?}"
+    );
+    assert!(
+        awake.0 <= 4 * single_group.0,
+        "100 awake groups: {awake:?}, one group: {single_group:?}"
+    );
 }
 
 #[test]
 fn proposal_wakes_quiesced_group() {
     let mut cluster = TestCluster::new(2, 3, 5, |_| {});
     cluster.run(Duration::seconds(3));
-    assert_eq!(cluster.quiesced(5), 5);
+    assert_eq!(cluster.quiesced_count(5), 5);
     cluster.propose(2, 7);
     cluster.run(Duration::millis(50));
-    assert_eq!(cluster.quiesced(5), 4);
+    assert_eq!(cluster.quiesced_count(5), 4);
     assert!((0..3).all(|host| cluster.state(NodeId(host), 2) == [7]));
     cluster.run(Duration::seconds(1));
-    assert_eq!(cluster.quiesced(5), 5);
+    assert_eq!(cluster.quiesced_count(5), 5);
     // A follower read wakes the leader to obtain a read index.
     let follower = NodeId((cluster.leaders(2)[0].0 + 1) % 3);
     cluster.send_request(follower, 2, RaftRequest::Read { lease: false });
     cluster.run(Duration::millis(50));
-    let answered = cluster.out.iter().rev().take(200).any(|event| match &event.kind {
+    let answered = cluster.events.iter().rev().take(200).any(|event| match &event.kind {
         SimEventKind::Replied { reply, .. } => {
             matches!(reply, super::Reply::Group(RaftReply::ReadAt(_)))
         }
@@ -238,20 +253,23 @@ fn quiescence_does_not_delay_failover() {
     for seed in 0..20 {
         let mut cluster = TestCluster::new(seed, 3, 10, |_| {});
         cluster.run(Duration::seconds(3));
-        assert_eq!(cluster.quiesced(10), 10, "seed {seed}");
-        let dead = cluster.leaders(0)[0];
-        let died = cluster.world.now();
-        cluster.out.clear();
-        cluster.world.crash(dead, &mut cluster.out);
+        assert_eq!(cluster.quiesced_count(10), 10, "seed {seed}");
+        let crashed_leader = cluster.leaders(0)[0];
+        let crashed_at = cluster.world.now();
+        cluster.events.clear();
+        cluster.world.crash(crashed_leader, &mut cluster.events);
         cluster.run(Duration::seconds(2));
-        let (_, longest) = Config::default().raft.election_timeout;
-        let led = cluster
-            .group_events(0)
-            .into_iter()
-            .find(|(_, _, note)| matches!(note, RaftEvent::RoleChanged { role: Role::Leader, .. }));
-        let (at, ..) = led.expect("a leader should be elected");
+        let (_, max_timeout) = Config::default().raft.election_timeout;
+        let election = cluster.group_events(0).into_iter().find(|(_, _, raft_event)| {
+            matches!(raft_event, RaftEvent::RoleChanged { role: Role::Leader, .. })
+        });
+        let (at, ..) = election.expect("a leader should be elected");
         // Allow for split votes.
-        assert!(at.since(died) <= Duration(3 * longest.0), "seed {seed}: {:?}", at.since(died));
+        assert!(
+            at.since(crashed_at) <= Duration(3 * max_timeout.0),
+            "seed {seed}: {:?}",
+            at.since(crashed_at)
+        );
         for group in 0..10 {
             assert_eq!(cluster.leaders(group).len(), 1, "seed {seed}, group {group}");
         }
@@ -263,12 +281,12 @@ fn quiesced_group_detects_leader_restart() {
     for wiped in [false, true] {
         let mut cluster = TestCluster::new(4, 3, 10, |_| {});
         cluster.run(Duration::seconds(3));
-        let first = cluster.leaders(0)[0];
-        cluster.world.crash(first, &mut cluster.out);
+        let old_leader = cluster.leaders(0)[0];
+        cluster.world.crash(old_leader, &mut cluster.events);
         if wiped {
-            cluster.world.wipe(first, &mut cluster.out);
+            cluster.world.wipe(old_leader, &mut cluster.events);
         }
-        cluster.world.start(first, &mut cluster.out);
+        cluster.world.start(old_leader, &mut cluster.events);
         cluster.run(Duration::seconds(3));
         for group in 0..10 {
             assert_eq!(cluster.leaders(group).len(), 1, "wiped {wiped}, group {group}");
@@ -279,7 +297,7 @@ fn quiesced_group_detects_leader_restart() {
             assert!((0..3).all(|host| cluster.state(NodeId(host), group) == [9]), "wiped {wiped}");
         }
         cluster.run(Duration::seconds(3));
-        assert_eq!(cluster.quiesced(10), 10, "wiped {wiped}");
+        assert_eq!(cluster.quiesced_count(10), 10, "wiped {wiped}");
     }
 }
 
@@ -289,28 +307,28 @@ fn destroyed_quiesced_leader_is_replaced_and_readmitted() {
     cluster.run(Duration::seconds(3));
     cluster.propose(1, 1);
     cluster.run(Duration::seconds(2));
-    assert_eq!(cluster.quiesced(4), 4);
-    let first = cluster.leaders(1)[0];
-    cluster.out.clear();
-    cluster.world.request(first, Request::Destroy(GroupId(1)), &mut cluster.out);
+    assert_eq!(cluster.quiesced_count(4), 4);
+    let old_leader = cluster.leaders(1)[0];
+    cluster.events.clear();
+    cluster.world.request(old_leader, Request::Destroy(GroupId(1)), &mut cluster.events);
     cluster.run(Duration::seconds(2));
     // The host is healthy, so only the digest reveals the loss.
-    let found = cluster.out.iter().any(|event| {
+    let detected = cluster.events.iter().any(|event| {
         matches!(
             event.kind,
             SimEventKind::Traced(HostEvent::Woke(GroupId(1), WakeReason::LeaderNotQuiesced))
         )
     });
-    assert!(found);
-    let now = cluster.leaders(1);
-    assert!(now.len() == 1 && now[0] != first);
+    assert!(detected);
+    let leaders = cluster.leaders(1);
+    assert!(leaders.len() == 1 && leaders[0] != old_leader);
     let voters = (0..3).map(NodeId).collect();
-    cluster.world.request(first, Request::Create(GroupId(1), voters), &mut cluster.out);
+    cluster.world.request(old_leader, Request::Create(GroupId(1), voters), &mut cluster.events);
     cluster.run(Duration::seconds(3));
     cluster.propose(1, 2);
     cluster.run(Duration::seconds(1));
-    assert_eq!(cluster.state(first, 1), [1, 2]);
-    let member = cluster.world.machine(first).and_then(|it| it.member(GroupId(1)));
+    assert_eq!(cluster.state(old_leader, 1), [1, 2]);
+    let member = cluster.world.machine(old_leader).and_then(|it| it.member(GroupId(1)));
     let node = member.expect("the replica should be recreated").node();
     assert_ne!(node.replica(), crate::ReplicaId::FIRST);
     assert!(!node.needs_readmission(), "the replica should be readmitted");
@@ -320,26 +338,28 @@ fn destroyed_quiesced_leader_is_replaced_and_readmitted() {
 fn partitioned_quiesced_leader_steps_down() {
     let mut cluster = TestCluster::new(6, 3, 6, |_| {});
     cluster.run(Duration::seconds(3));
-    let first = cluster.leaders(0)[0];
-    let (left, right) =
-        (NodeSelector::Only(alloc::vec![first]), NodeSelector::AllExcept(alloc::vec![first]));
-    cluster.world.partition(NetworkPartition { left, right, one_way: false }, &mut cluster.out);
+    let old_leader = cluster.leaders(0)[0];
+    let (left, right) = (
+        NodeSelector::Only(alloc::vec![old_leader]),
+        NodeSelector::AllExcept(alloc::vec![old_leader]),
+    );
+    cluster.world.partition(NetworkPartition { left, right, one_way: false }, &mut cluster.events);
     cluster.run(Duration::seconds(2));
     for group in 0..6 {
         let leaders = cluster.leaders(group);
-        assert!(leaders.len() == 1 && leaders[0] != first, "group {group}: {leaders:?}");
+        assert!(leaders.len() == 1 && leaders[0] != old_leader, "group {group}: {leaders:?}");
     }
-    cluster.world.heal(&mut cluster.out);
+    cluster.world.heal(&mut cluster.events);
     cluster.run(Duration::seconds(4));
-    assert_eq!(cluster.quiesced(6), 6);
+    assert_eq!(cluster.quiesced_count(6), 6);
 }
 
 #[test]
 fn linger_batches_writes_and_messages() {
-    let cost = |linger| {
+    let count_messages_and_writes = |linger| {
         let mut cluster = TestCluster::new(7, 3, 50, |config| config.linger = linger);
         cluster.run(Duration::seconds(3));
-        cluster.out.clear();
+        cluster.events.clear();
         for group in 0..50 {
             cluster.propose(group, group);
         }
@@ -348,15 +368,22 @@ fn linger_batches_writes_and_messages() {
             assert!((0..3).all(|host| cluster.state(NodeId(host), group) == [group]));
         }
         let writes = cluster
-            .out
+            .events
             .iter()
             .filter(|it| matches!(it.kind, SimEventKind::WriteCompleted { .. }))
             .count();
-        (cluster.sent(), writes)
+        (cluster.sent_count(), writes)
     };
-    let (alone, merged) = (cost(Duration::ZERO), cost(Duration::millis(1)));
-    assert!(merged.0 * 4 <= alone.0, "too many messages: batched {merged:?}, unbatched {alone:?}");
-    assert!(merged.1 * 4 <= alone.1, "too many writes: batched {merged:?}, unbatched {alone:?}");
+    let (unbatched, batched) =
+        (count_messages_and_writes(Duration::ZERO), count_messages_and_writes(Duration::millis(1)));
+    assert!(
+        batched.0 * 4 <= unbatched.0,
+        "too many messages: batched {batched:?}, unbatched {unbatched:?}"
+    );
+    assert!(
+        batched.1 * 4 <= unbatched.1,
+        "too many writes: batched {batched:?}, unbatched {unbatched:?}"
+    );
 }
 
 #[test]
@@ -365,29 +392,29 @@ fn returning_group_gets_new_replica_id() {
         // Host 3 is not an initial member.
         config.groups[0].1 = Rc::new(Membership::from_voters((0..3).map(NodeId)));
     });
-    cluster.world.request(NodeId(3), Request::Destroy(GroupId(0)), &mut cluster.out);
+    cluster.world.request(NodeId(3), Request::Destroy(GroupId(0)), &mut cluster.events);
     cluster.run(Duration::seconds(1));
-    cluster.world.request(NodeId(3), Request::Create(GroupId(0), Vec::new()), &mut cluster.out);
+    cluster.world.request(NodeId(3), Request::Create(GroupId(0), Vec::new()), &mut cluster.events);
     cluster.run(Duration::seconds(2));
     cluster.propose(0, 1);
-    let members = |cluster: &mut TestCluster, voters: &[u32]| {
+    let set_voters = |cluster: &mut TestCluster, voters: &[u32]| {
         let voters = voters.iter().copied().map(NodeId).collect();
         let leader = cluster.leaders(0)[0];
-        cluster.send_request(leader, 0, RaftRequest::Members(voters, Vec::new()));
+        cluster.send_request(leader, 0, RaftRequest::Members { voters, learners: Vec::new() });
         cluster.run(Duration::seconds(3));
     };
-    members(&mut cluster, &[1, 2, 3]);
+    set_voters(&mut cluster, &[1, 2, 3]);
     assert_eq!(cluster.state(NodeId(3), 0), [1]);
-    cluster.world.request(NodeId(0), Request::Destroy(GroupId(0)), &mut cluster.out);
+    cluster.world.request(NodeId(0), Request::Destroy(GroupId(0)), &mut cluster.events);
     cluster.run(Duration::seconds(1));
     assert!(cluster.world.machine(NodeId(0)).is_some_and(|host| host.members().next().is_none()));
     // The tombstone survives a restart.
-    cluster.world.crash(NodeId(0), &mut cluster.out);
-    cluster.world.start(NodeId(0), &mut cluster.out);
+    cluster.world.crash(NodeId(0), &mut cluster.events);
+    cluster.world.start(NodeId(0), &mut cluster.events);
     cluster.run(Duration::seconds(1));
     assert!(cluster.world.machine(NodeId(0)).is_some_and(|host| host.members().next().is_none()));
-    cluster.world.request(NodeId(0), Request::Create(GroupId(0), Vec::new()), &mut cluster.out);
-    members(&mut cluster, &[0, 1, 2]);
+    cluster.world.request(NodeId(0), Request::Create(GroupId(0), Vec::new()), &mut cluster.events);
+    set_voters(&mut cluster, &[0, 1, 2]);
     cluster.propose(0, 2);
     cluster.run(Duration::seconds(2));
     let member = cluster.world.machine(NodeId(0)).and_then(|it| it.member(GroupId(0)));
@@ -402,7 +429,7 @@ fn wiped_host_does_not_vote_in_recreated_group() {
     let mut cluster = TestCluster::new(9, 4, 0, |_| {});
     let create = |cluster: &mut TestCluster, host| {
         let request = Request::Create(GroupId(7), (0..3).map(NodeId).collect());
-        cluster.world.request(NodeId(host), request, &mut cluster.out);
+        cluster.world.request(NodeId(host), request, &mut cluster.events);
     };
     (0..3).for_each(|host| create(&mut cluster, host));
     cluster.run(Duration::seconds(2));
@@ -411,36 +438,37 @@ fn wiped_host_does_not_vote_in_recreated_group() {
     let leader = cluster.leaders(7)[0];
     let others: Vec<u32> = (0..3).filter(|host| NodeId(*host) != leader).collect();
     cluster.run(Duration::seconds(1));
-    cluster.world.crash(leader, &mut cluster.out);
-    cluster.world.crash(NodeId(others[0]), &mut cluster.out);
-    cluster.world.wipe(NodeId(others[1]), &mut cluster.out);
-    cluster.world.start(NodeId(others[1]), &mut cluster.out);
+    cluster.world.crash(leader, &mut cluster.events);
+    cluster.world.crash(NodeId(others[0]), &mut cluster.events);
+    cluster.world.wipe(NodeId(others[1]), &mut cluster.events);
+    cluster.world.start(NodeId(others[1]), &mut cluster.events);
     create(&mut cluster, others[1]);
     cluster.run(Duration::seconds(1));
     let has_new_replica_id = |cluster: &TestCluster| {
         let host = cluster.world.machine(NodeId(others[1])).expect("the node should be running");
-        host.member(GroupId(7)).expect("the replica should exist").node().replica() != crate::ReplicaId::FIRST
+        host.member(GroupId(7)).expect("the replica should exist").node().replica()
+            != crate::ReplicaId::FIRST
     };
     assert!(has_new_replica_id(&cluster));
     // The wiped host cannot form a quorum; readmission needs both intact replicas.
-    cluster.world.start(NodeId(others[0]), &mut cluster.out);
+    cluster.world.start(NodeId(others[0]), &mut cluster.events);
     cluster.run(Duration::seconds(2));
     assert!(cluster.leaders(7).is_empty());
-    cluster.world.start(leader, &mut cluster.out);
+    cluster.world.start(leader, &mut cluster.events);
     cluster.run(Duration::seconds(4));
     assert_eq!(cluster.state(NodeId(others[1]), 7), [1]);
     // A bootstrapped group needs no readmission.
     let request = Request::Bootstrap(GroupId(8), Vec::from([NodeId(others[1])]));
-    cluster.world.request(NodeId(others[1]), request, &mut cluster.out);
+    cluster.world.request(NodeId(others[1]), request, &mut cluster.events);
     cluster.run(Duration::seconds(1));
     assert_eq!(cluster.leaders(8), [NodeId(others[1])]);
 }
 
 #[test]
 fn torn_batch_keeps_prefix() {
-    let entry = |number| Entry::<Numbers>::new(Term(1), EntryData::Command(number));
+    let entry = |number| Entry::<TestPayload>::new(Term(1), EntryData::Command(number));
     let part = |group| {
-        let entries: Rc<[Entry<Numbers>]> = (0..4).map(entry).collect();
+        let entries: Rc<[Entry<TestPayload>]> = (0..4).map(entry).collect();
         let append = crate::Write::Append { hard_state: None, prev: EntryId::default(), entries };
         (GroupId(group), GroupWrite::Raft(append))
     };
@@ -449,14 +477,14 @@ fn torn_batch_keeps_prefix() {
     for _ in 0..200 {
         let mut durable = Durable::default();
         let write = Write { parts: (0..5).map(part).collect() };
-        if let Some(left) = write.tear(&mut rng) {
-            left.apply(&mut durable);
+        if let Some(surviving) = write.tear(&mut rng) {
+            surviving.apply(&mut durable);
         }
         let lengths: Vec<usize> =
             durable.groups.values().map(|storage| storage.disk.log.len()).collect();
-        let whole = lengths.iter().take_while(|length| **length == 4).count();
-        assert!(lengths.len() <= whole + 1 && whole < 5, "{lengths:?}");
-        torn += usize::from(lengths.len() == whole + 1);
+        let complete = lengths.iter().take_while(|length| **length == 4).count();
+        assert!(lengths.len() <= complete + 1 && complete < 5, "{lengths:?}");
+        torn += usize::from(lengths.len() == complete + 1);
     }
     assert!(torn > 0);
 }
@@ -464,8 +492,8 @@ fn torn_batch_keeps_prefix() {
 #[test]
 fn partially_created_replica_is_ignored() {
     // A crash lost the write that created the replica, but kept a later one.
-    let hard = crate::HardState { term: Term(3), vote: None };
-    let save_hard_state = || GroupWrite::Raft(crate::Write::<Numbers>::HardState(hard));
+    let hard_state = crate::HardState { term: Term(3), vote: None };
+    let save_hard_state = || GroupWrite::Raft(crate::Write::<TestPayload>::HardState(hard_state));
     let mut durable = Durable::default();
     Write { parts: alloc::vec![(GroupId(7), save_hard_state())] }.apply(&mut durable);
     let mut effects = Vec::new();
@@ -476,7 +504,8 @@ fn partially_created_replica_is_ignored() {
     // Writes after a tombstone are ignored too.
     let mut durable = Durable::default();
     let replica = crate::ReplicaId(5);
-    let gone = GroupWrite::Destroy(Tombstone { replica });
-    Write { parts: alloc::vec![(GroupId(7), gone), (GroupId(7), save_hard_state())] }.apply(&mut durable);
+    let destroy = GroupWrite::Destroy(Tombstone { replica });
+    Write { parts: alloc::vec![(GroupId(7), destroy), (GroupId(7), save_hard_state())] }
+        .apply(&mut durable);
     assert!(durable.groups.is_empty() && durable.tombstones.contains_key(&GroupId(7)));
 }

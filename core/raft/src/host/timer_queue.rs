@@ -75,8 +75,8 @@ impl TimerQueue {
             }
             // Round up, so that followers get the full interval to respond.
             RaftTimer::CheckQuorum => {
-                let before = self.align_to_tick(due);
-                if before < due { before + self.heartbeat_interval } else { due }
+                let rounded_down = self.align_to_tick(due);
+                if rounded_down < due { rounded_down + self.heartbeat_interval } else { due }
             }
             _ => due,
         };
@@ -88,13 +88,13 @@ impl TimerQueue {
     }
 
     fn set_deadline(&mut self, group: GroupId, timer: RaftTimer, due: Option<Time>) {
-        let Some(at) = slot(timer) else { return };
-        let deadline = &mut self.by_group.entry(group).or_insert([None; 4])[at];
-        if let Some(before) = core::mem::replace(deadline, due) {
-            self.queue.remove(&key(before, group, at));
+        let Some(slot_index) = slot(timer) else { return };
+        let deadline = &mut self.by_group.entry(group).or_insert([None; 4])[slot_index];
+        if let Some(previous) = core::mem::replace(deadline, due) {
+            self.queue.remove(&key(previous, group, slot_index));
         }
         if let Some(due) = due {
-            self.queue.insert(key(due, group, at));
+            self.queue.insert(key(due, group, slot_index));
         }
     }
 

@@ -54,7 +54,9 @@ impl RaftInvariant {
             Self::CommitStability => "committed entries are never truncated",
             Self::Monotonicity => "terms and commit indexes never decrease",
             Self::Durability => "committed entries are durable on a quorum",
-            Self::ReplicaConsistency => "replicas that applied the same entries have the same state",
+            Self::ReplicaConsistency => {
+                "replicas that applied the same entries have the same state"
+            }
         }
     }
 
@@ -66,13 +68,10 @@ impl RaftInvariant {
             Self::ElectionSafety => ("no leader was elected", coverage.leaders > 0),
             Self::OneVote => ("no vote was cast", coverage.votes > 0 || coverage.leaders > 0),
             Self::LeaderAppendOnly => ("no leader appended anything", coverage.leaders > 0),
-            Self::LogMatching => {
-                ("no entry was replicated", coverage.replicated_entries > 0)
+            Self::LogMatching => ("no entry was replicated", coverage.replicated_entries > 0),
+            Self::LeaderCompleteness => {
+                ("no leader was elected after a commit", coverage.leaders_after_commit > 0)
             }
-            Self::LeaderCompleteness => (
-                "no leader was elected after a commit",
-                coverage.leaders_after_commit > 0,
-            ),
             Self::StateMachineSafety => {
                 ("no two nodes committed the same entry", coverage.repeated_commits > 0)
             }

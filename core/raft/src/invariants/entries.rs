@@ -37,7 +37,7 @@ const MAX_PAGE_ENTRIES: usize = 4 * PAGE_SIZE as usize;
 
 impl EntryHistory {
     /// The first retained index.
-    pub(super) fn floor(&self) -> Index {
+    pub(super) fn first_index(&self) -> Index {
         Index(self.first_page * PAGE_SIZE)
     }
 
@@ -46,7 +46,7 @@ impl EntryHistory {
         let page = self.pages.get(page as usize)?;
         page.binary_search_by_key(&key(entry_id), |observed| key(observed.entry_id))
             .ok()
-            .map(|at| &page[at])
+            .map(|position| &page[position])
     }
 
     /// Returns true if older entries were evicted.
@@ -68,15 +68,16 @@ impl EntryHistory {
         }
         let page = Rc::make_mut(&mut self.pages[page as usize]);
         if page.len() < MAX_PAGE_ENTRIES {
-            let at = page.partition_point(|other| key(other.entry_id) < key(observed.entry_id));
-            page.insert(at, observed);
+            let position =
+                page.partition_point(|other| key(other.entry_id) < key(observed.entry_id));
+            page.insert(position, observed);
         }
-        let before = self.first_page;
+        let old_first_page = self.first_page;
         while self.pages.len() > MAX_PAGES {
             self.pages.pop_front();
             self.first_page += 1;
         }
-        before != self.first_page
+        old_first_page != self.first_page
     }
 }
 
@@ -97,11 +98,15 @@ mod tests {
         for index in 1..2 * capacity {
             entries.insert(observed(index));
         }
-        assert_eq!(entries.floor(), Index(capacity));
+        assert_eq!(entries.first_index(), Index(capacity));
         assert_eq!(entries.get(observed(capacity - 1).entry_id), None);
         assert_eq!(entries.get(observed(capacity).entry_id), Some(&observed(capacity)));
         assert_eq!(entries.pages.len(), MAX_PAGES);
         entries.insert(observed(capacity * 9));
-        assert_eq!(entries.pages.len(), 1, "a large index jump should not allocate pages for the gap");
+        assert_eq!(
+            entries.pages.len(),
+            1,
+            "a large index jump should not allocate pages for the gap"
+        );
     }
 }

@@ -37,7 +37,7 @@ struct ObservedNode {
     /// Recent votes. Kept across disk loss, because no replica id may ever vote twice in a term.
     votes: Vec<ObservedVote>,
     /// Last durable entry.
-    disk: EntryId,
+    last_durable: EntryId,
     /// The highest `last_durable` before a wipe or corruption.
     lost_up_to: EntryId,
     /// The disk lost writes that it had reported durable.
@@ -82,7 +82,7 @@ pub struct RaftChecker {
     /// The longest prefix committed by any node.
     committed: TermRuns,
     /// One per term in which entries were committed, in order.
-    commit_terms: Vec<FirstCommit>,
+    first_commits: Vec<FirstCommit>,
     coverage: RaftCoverage,
     violations: Rc<Vec<Violation>>,
     violation_count: u32,
@@ -134,7 +134,7 @@ impl RaftChecker {
 
     pub fn on_wiped(&mut self, node: NodeId) {
         if let Some(observed) = self.node_mut(node) {
-            let lost_up_to = observed.lost_up_to.max(observed.disk);
+            let lost_up_to = observed.lost_up_to.max(observed.last_durable);
             let votes = core::mem::take(&mut observed.votes);
             *observed = ObservedNode {
                 lost_up_to,
@@ -154,7 +154,7 @@ impl RaftChecker {
 
     pub fn on_persisted(&mut self, node: NodeId, last: EntryId) {
         if let Some(observed) = self.node_mut(node) {
-            observed.disk = last;
+            observed.last_durable = last;
         }
     }
 
@@ -163,17 +163,16 @@ impl RaftChecker {
     pub fn committed_prefix<P: Payload>(&self, disk: &Durable<P>) -> Index {
         let snapshot =
             disk.snapshot.as_ref().map_or(Index(0), |snapshot| snapshot.last_included.index);
-        let mut at = disk.log.last().index.min(self.committed.last());
+        let mut index = disk.log.last().index.min(self.committed.last());
         // Skip a divergent suffix.
-        while at > snapshot
-            && disk
-                .log
-                .term(at)
-                .is_some_and(|term| self.committed.term_at(at).is_some_and(|known| known != term))
+        while index > snapshot
+            && disk.log.term(index).is_some_and(|term| {
+                self.committed.term_at(index).is_some_and(|committed_term| committed_term != term)
+            })
         {
-            at = at.prev();
+            index = index.prev();
         }
-        at.max(snapshot)
+        index.max(snapshot)
     }
 
     /// Checks that an entry committed by a leader is durable on a quorum. `has_entry` tests the
@@ -187,18 +186,19 @@ impl RaftChecker {
         members: &Membership,
         has_entry: impl Fn(NodeId) -> bool,
     ) {
-        let is_excused = |voter: NodeId| {
+        let is_exempt = |voter: NodeId| {
             let observed = self.nodes.get(voter.index());
             observed.is_some_and(|observed| observed.disk_lied || observed.lost_up_to >= entry_id)
         };
-        let vote = |voter: NodeId| Some(has_entry(voter) || is_excused(voter));
-        let won = quorum::joint_tally(&members.voters, &members.outgoing, vote);
+        let vote = |voter: NodeId| Some(has_entry(voter) || is_exempt(voter));
+        let tally = quorum::joint_tally(&members.voters, &members.outgoing, vote);
         let strict_vote = |voter: NodeId| Some(has_entry(voter));
         let strict_tally = quorum::joint_tally(&members.voters, &members.outgoing, strict_vote);
         // A check that passes only through exempt disks does not count as coverage.
-        let excused = won == quorum::VoteResult::Won && strict_tally != quorum::VoteResult::Won;
-        self.coverage.durability_checks += u64::from(!excused);
-        if won != quorum::VoteResult::Won {
+        let relies_on_exemption =
+            tally == quorum::VoteResult::Won && strict_tally != quorum::VoteResult::Won;
+        self.coverage.durability_checks += u64::from(!relies_on_exemption);
+        if tally != quorum::VoteResult::Won {
             let copies = members.voters.iter().filter(|voter| has_entry(**voter)).count();
             let message = format!(
                 "{node} commits {entry_id}, which is durable on only {copies} of {} voters",
@@ -212,7 +212,7 @@ impl RaftChecker {
     pub fn on_applied(&mut self, at: Time, seq: u32, node: NodeId, index: Index, digest: u64) {
         match self.states.lookup_or_record(index, (digest, node, seq)) {
             None => {}
-            Some((expected, other, before)) => {
+            Some((expected, other, conflicting_seq)) => {
                 self.coverage.state_comparisons += u64::from(other != node);
                 if expected != digest {
                     let message = format!(
@@ -222,7 +222,7 @@ impl RaftChecker {
                     self.report(
                         RaftInvariant::ReplicaConsistency,
                         EventOrigin { at, seq, node },
-                        Some(before),
+                        Some(conflicting_seq),
                         message,
                     );
                 }
@@ -245,7 +245,7 @@ impl RaftChecker {
         &mut self,
         invariant: RaftInvariant,
         origin: EventOrigin,
-        before: Option<u32>,
+        conflicting_seq: Option<u32>,
         message: String,
     ) {
         self.violation_count = self.violation_count.saturating_add(1);
@@ -254,7 +254,7 @@ impl RaftChecker {
         if recorded < MAX_VIOLATIONS {
             let EventOrigin { at, seq, node } = origin;
             let violation =
-                Violation { invariant, at, seq, conflicting_seq: before, node, message };
+                Violation { invariant, at, seq, conflicting_seq: conflicting_seq, node, message };
             Rc::make_mut(&mut self.violations).push(violation);
         }
     }
@@ -302,10 +302,11 @@ impl RaftChecker {
             self.coverage.restarts += u32::from(last.index > Index(0));
         }
         let observed = &mut self.nodes[node.index()];
-        let before = core::mem::replace(&mut observed.term, term);
+        let previous_term = core::mem::replace(&mut observed.term, term);
         observed.is_leader = role == Role::Leader;
-        if term < before {
-            let message = format!("{node} went from term {} back to term {}", before.0, term.0);
+        if term < previous_term {
+            let message =
+                format!("{node} went from term {} back to term {}", previous_term.0, term.0);
             self.report(RaftInvariant::Monotonicity, origin, None, message);
         }
         match role {
@@ -327,7 +328,7 @@ impl RaftChecker {
     fn on_disk_lost(&mut self, origin: EventOrigin) {
         self.coverage.disks_lost += 1;
         let observed = &mut self.nodes[origin.node.index()];
-        observed.lost_up_to = observed.lost_up_to.max(observed.disk);
+        observed.lost_up_to = observed.lost_up_to.max(observed.last_durable);
     }
 
     fn check_election_safety(&mut self, origin: EventOrigin, term: Term) {
@@ -345,8 +346,8 @@ impl RaftChecker {
     fn check_leader_completeness(&mut self, origin: EventOrigin, term: Term) {
         let node = origin.node;
         self.coverage.leaders_after_commit += u32::from(self.committed.last() > Index(0));
-        let position = self.commit_terms.partition_point(|commit| commit.term <= term);
-        let upto = match self.commit_terms.get(position) {
+        let position = self.first_commits.partition_point(|commit| commit.term <= term);
+        let upto = match self.first_commits.get(position) {
             Some(commit) => commit.index.prev(),
             None => self.committed.last(),
         };
@@ -359,16 +360,16 @@ impl RaftChecker {
                 "{node} becomes leader in term {} without committed entry {}",
                 term.0, index.0
             );
-            let before = self.committed_by(index);
-            self.report(RaftInvariant::LeaderCompleteness, origin, before, message);
+            let conflicting_seq = self.commit_event_seq(index);
+            self.report(RaftInvariant::LeaderCompleteness, origin, conflicting_seq, message);
         }
     }
 
     /// The first commit event of the term in which `index` was committed.
-    fn committed_by(&self, index: Index) -> Option<u32> {
+    fn commit_event_seq(&self, index: Index) -> Option<u32> {
         let position =
-            self.commit_terms.partition_point(|commit| commit.index <= index).checked_sub(1)?;
-        Some(self.commit_terms[position].seq)
+            self.first_commits.partition_point(|commit| commit.index <= index).checked_sub(1)?;
+        Some(self.first_commits[position].seq)
     }
 
     fn on_voted(&mut self, origin: EventOrigin, to: NodeId, term: Term, replica: ReplicaId) {
@@ -382,10 +383,12 @@ impl RaftChecker {
             votes.remove(0);
         }
         votes.push(ObservedVote { to, term, replica, seq: origin.seq });
-        if let Some(before) = other {
-            let message =
-                format!("{node} votes for {to} in term {} after voting for {}", term.0, before.to);
-            self.report(RaftInvariant::OneVote, origin, Some(before.seq), message);
+        if let Some(earlier_vote) = other {
+            let message = format!(
+                "{node} votes for {to} in term {} after voting for {}",
+                term.0, earlier_vote.to
+            );
+            self.report(RaftInvariant::OneVote, origin, Some(earlier_vote.seq), message);
         }
     }
 
@@ -400,7 +403,7 @@ impl RaftChecker {
         let mut entry_id = last;
         while let Some(recorded) = self.entries.get(entry_id) {
             entry_id = EntryId::new(entry_id.index.prev(), recorded.prev_term);
-            if entry_id.index <= self.entries.floor() {
+            if entry_id.index <= self.entries.first_index() {
                 break;
             }
             log.push_front(entry_id);
@@ -436,12 +439,16 @@ impl RaftChecker {
                     if recorded.digest != digest
                         || prev_term.is_some_and(|term| term != recorded.prev_term) =>
                 {
-                    let difference = if recorded.digest == digest { "predecessor" } else { "payload" };
-                    let message =
-                        format!("{node} has {entry_id} with a different {difference} than another log");
+                    let difference =
+                        if recorded.digest == digest { "predecessor" } else { "payload" };
+                    let message = format!(
+                        "{node} has {entry_id} with a different {difference} than another log"
+                    );
                     self.report(RaftInvariant::LogMatching, origin, Some(recorded.seq), message);
                 }
-                Some(recorded) => self.coverage.replicated_entries += u64::from(recorded.seq != seq),
+                Some(recorded) => {
+                    self.coverage.replicated_entries += u64::from(recorded.seq != seq)
+                }
                 None => {
                     if let Some(prev_term) = prev_term {
                         self.record_entry(ObservedEntry { entry_id, prev_term, digest, seq });
@@ -454,14 +461,16 @@ impl RaftChecker {
 
     fn record_entry(&mut self, recorded: ObservedEntry) {
         if self.entries.insert(recorded) {
-            let floor = self.entries.floor();
-            self.committed.discard_before(floor);
+            let first_retained = self.entries.first_index();
+            self.committed.discard_before(first_retained);
             for node in &mut self.nodes {
-                node.log.discard_before(floor);
+                node.log.discard_before(first_retained);
             }
-            let evicted =
-                self.commit_terms.partition_point(|commit| commit.index <= floor).saturating_sub(1);
-            self.commit_terms.drain(..evicted);
+            let evicted = self
+                .first_commits
+                .partition_point(|commit| commit.index <= first_retained)
+                .saturating_sub(1);
+            self.first_commits.drain(..evicted);
         }
     }
 
@@ -503,7 +512,8 @@ impl RaftChecker {
             self.report(RaftInvariant::CommitStability, origin, Some(commit.seq), message);
         }
         if self.nodes[node.index()].is_leader {
-            let message = format!("{node} installs a snapshot at {entry_id} while it is the leader");
+            let message =
+                format!("{node} installs a snapshot at {entry_id} while it is the leader");
             self.report(RaftInvariant::LeaderAppendOnly, origin, None, message);
         }
         self.nodes[node.index()].log = self.reconstruct_log(entry_id);
@@ -516,7 +526,8 @@ impl RaftChecker {
         let observed = &mut self.nodes[node.index()];
         let ObservedCommit { index: previous, seq: commit_seq } = observed.commit;
         if upto < previous {
-            let message = format!("{node} lowers its commit index from {} to {}", previous.0, upto.0);
+            let message =
+                format!("{node} lowers its commit index from {} to {}", previous.0, upto.0);
             self.report(RaftInvariant::Monotonicity, origin, Some(commit_seq), message);
             return;
         }
@@ -527,7 +538,8 @@ impl RaftChecker {
         let observed = &self.nodes[node.index()];
         let last = observed.log.last();
         if upto > last {
-            let message = format!("{node} commits index {}, but its log ends at {}", upto.0, last.0);
+            let message =
+                format!("{node} commits index {}, but its log ends at {}", upto.0, last.0);
             self.report(RaftInvariant::StateMachineSafety, origin, None, message);
         }
         let log = &self.nodes[node.index()].log;
@@ -540,22 +552,22 @@ impl RaftChecker {
                 index.0,
                 terms.1.unwrap_or_default().0
             );
-            let before = self.committed_by(index);
-            self.report(RaftInvariant::StateMachineSafety, origin, before, message);
+            let conflicting_seq = self.commit_event_seq(index);
+            self.report(RaftInvariant::StateMachineSafety, origin, conflicting_seq, message);
         }
         self.extend_committed(origin, term, upto);
     }
 
     fn extend_committed(&mut self, origin: EventOrigin, term: Term, upto: Index) {
-        let known = self.committed.last();
+        let previous_commit = self.committed.last();
         let log = &self.nodes[origin.node.index()].log;
         let upto = upto.min(log.last());
-        if upto <= known {
+        if upto <= previous_commit {
             return;
         }
-        self.coverage.commits = self.coverage.commits.saturating_add(upto.0 - known.0);
+        self.coverage.commits = self.coverage.commits.saturating_add(upto.0 - previous_commit.0);
         // Bound the loop in case a faulty node reports a huge index.
-        for index in known.0.max(upto.0.saturating_sub(MAX_INDEXES)) + 1..=upto.0 {
+        for index in previous_commit.0.max(upto.0.saturating_sub(MAX_INDEXES)) + 1..=upto.0 {
             match log.term_at(Index(index)) {
                 Some(term) if self.committed.last().0 + 1 == index => self.committed.push(term),
                 // The prefix is unknown.
@@ -565,8 +577,12 @@ impl RaftChecker {
                 None => {}
             }
         }
-        if self.commit_terms.last().is_none_or(|commit| commit.term < term) {
-            self.commit_terms.push(FirstCommit { index: known.next(), term, seq: origin.seq });
+        if self.first_commits.last().is_none_or(|commit| commit.term < term) {
+            self.first_commits.push(FirstCommit {
+                index: previous_commit.next(),
+                term,
+                seq: origin.seq,
+            });
         }
     }
 }

@@ -9,27 +9,31 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::{Duration, NodeId, Time};
 
-fn violated(net: &TestNetwork) -> Vec<RaftInvariant> {
+fn violated_invariants(net: &TestNetwork) -> Vec<RaftInvariant> {
     let mut checker = RaftChecker::new();
     let mut starts = net.starts.iter().peekable();
-    for (seq, (node, note)) in net.events.iter().enumerate() {
+    for (seq, (node, event)) in net.events.iter().enumerate() {
         while starts.next_if(|start| **start == seq).is_some() {
             checker.on_started(NodeId(*node));
         }
-        checker.observe(Time(seq as u64), seq as u32, NodeId(*node), note);
+        checker.observe(Time(seq as u64), seq as u32, NodeId(*node), event);
     }
-    let mut found: Vec<RaftInvariant> =
+    let mut violations: Vec<RaftInvariant> =
         checker.violations().iter().map(|it| it.invariant).collect();
-    found.sort_unstable();
-    found.dedup();
-    found
+    violations.sort_unstable();
+    violations.dedup();
+    violations
 }
 
 #[track_caller]
 fn assert_caught(bug: Bug, invariant: RaftInvariant, script: impl Fn(Bugs) -> TestNetwork) {
-    assert_eq!(violated(&script(Bugs::default())), [], "the script should pass without the planted bug");
-    let found = violated(&script(Bugs::default().with(bug)));
-    assert!(found.contains(&invariant), "{bug:?}: {found:?}");
+    assert_eq!(
+        violated_invariants(&script(Bugs::default())),
+        [],
+        "the script should pass without the planted bug"
+    );
+    let violations = violated_invariants(&script(Bugs::default().with(bug)));
+    assert!(violations.contains(&invariant), "{bug:?}: {violations:?}");
 }
 
 fn with_leader(count: u32, bugs: Bugs) -> TestNetwork {
@@ -40,8 +44,8 @@ fn with_leader(count: u32, bugs: Bugs) -> TestNetwork {
 
 fn add_node(net: &mut TestNetwork, bugs: Bugs) -> u32 {
     let config = Config { members: Rc::default(), bugs, ..Config::default() };
-    let name = net.nodes.len() as u64;
-    let node = net.add(name, config, Durable::default());
+    let rng_stream = net.nodes.len() as u64;
+    let node = net.add(rng_stream, config, Durable::default());
     net.start(node);
     node
 }
@@ -78,13 +82,13 @@ fn detects_commit_old_terms() {
         }
         assert_eq!((net.role(0), net.term(0)), (Role::Leader, 4));
         net.drop_all();
-        let old = net.node(0).log().get(Index(2)).cloned();
-        let entries: Vec<_> = old.into_iter().collect();
+        let old_entry = net.node(0).log().get(Index(2)).cloned();
+        let entries: Vec<_> = old_entry.into_iter().collect();
         let body = Body::Append {
             prev: entry_id(1, 1),
             entries: entries.into(),
             commit: Index(0),
-            acked: false,
+            prev_acked: false,
         };
         net.inject(0, 2, 4, body);
         net.deliver(2, 0);
@@ -117,7 +121,7 @@ fn detects_vote_blindly() {
 fn detects_forget_vote() {
     assert_caught(Bug::ForgetVote, RaftInvariant::OneVote, |bugs| {
         let mut net = TestNetwork::with_config(3, |config| config.bugs = bugs);
-        let request = Body::RequestVote { pre: false, last: entry_id(0, 0), forced: false };
+        let request = Body::RequestVote { pre_vote: false, last: entry_id(0, 0), forced: false };
         net.inject(0, 2, 1, request.clone());
         net.restart(2);
         net.inject(1, 2, 1, request);
@@ -150,11 +154,11 @@ fn detects_truncate_matching() {
     assert_caught(Bug::TruncateMatching, RaftInvariant::CommitStability, |bugs| {
         let mut net = with_leader(3, bugs);
         net.propose(0, 1).expect("the leader should accept the request");
-        let old = net.between(0, 1)[0].clone();
+        let delayed_append = net.in_flight_between(0, 1)[0].clone();
         net.deliver_all();
         net.propose(0, 2).expect("the leader should accept the request");
         net.deliver_all();
-        net.deliver_message(0, 1, old);
+        net.deliver_message(0, 1, delayed_append);
         net
     });
 }
@@ -169,8 +173,9 @@ fn detects_forget_members() {
         add_node(&mut net, bugs);
         add_node(&mut net, bugs);
         net.elect(0);
-        let five = ids(&[0, 1, 2, 3, 4]);
-        net.step(0, |node, ctx| node.reconfigure(&five, &[], ctx)).expect("the leader should accept the request");
+        let voters = ids(&[0, 1, 2, 3, 4]);
+        net.step(0, |node, ctx| node.reconfigure(&voters, &[], ctx))
+            .expect("the leader should accept the request");
         net.deliver_all();
         net.heartbeat(0);
         net.heartbeat(0);
@@ -195,8 +200,9 @@ fn detects_one_step() {
         add_node(&mut net, bugs);
         add_node(&mut net, bugs);
         net.partition(&[1, 2], &[0, 3, 4]);
-        let next = ids(&[0, 3, 4]);
-        net.step(0, |node, ctx| node.reconfigure(&next, &[], ctx)).expect("the leader should accept the request");
+        let new_voters = ids(&[0, 3, 4]);
+        net.step(0, |node, ctx| node.reconfigure(&new_voters, &[], ctx))
+            .expect("the leader should accept the request");
         net.deliver_all();
         net.heartbeat(0);
         net.heartbeat(0);
@@ -211,12 +217,12 @@ fn detects_stale_append() {
     assert_caught(Bug::StaleAppend, RaftInvariant::CommitStability, |bugs| {
         let mut net = with_leader(3, bugs);
         net.propose(0, 1).expect("the leader should accept the request");
-        let old = net.between(0, 2)[0].clone();
+        let delayed_append = net.in_flight_between(0, 2)[0].clone();
         net.drop_all();
         net.partition(&[0], &[1, 2]);
         net.elect(1);
         net.heartbeat(1);
-        net.deliver_message(0, 2, old);
+        net.deliver_message(0, 2, delayed_append);
         net
     });
 }
@@ -228,7 +234,8 @@ fn detects_learner_counts() {
         add_node(&mut net, bugs);
         add_node(&mut net, bugs);
         let (voters, learners) = (ids(&[0, 1, 2]), ids(&[3, 4]));
-        net.step(0, |node, ctx| node.reconfigure(&voters, &learners, ctx)).expect("the leader should accept the request");
+        net.step(0, |node, ctx| node.reconfigure(&voters, &learners, ctx))
+            .expect("the leader should accept the request");
         net.deliver_all();
         net.heartbeat(0);
         net.partition(&[0, 3, 4], &[1, 2]);
@@ -240,9 +247,9 @@ fn detects_learner_counts() {
 }
 
 fn has_stale_read(net: &TestNetwork, node: u32, committed: u64) -> bool {
-    assert_eq!(violated(net), [], "a stale read should violate no log invariant");
+    assert_eq!(violated_invariants(net), [], "a stale read should violate no log invariant");
     let reads = &net.nodes[node as usize].reads;
-    reads.iter().any(|(_, answer)| answer.is_ok_and(|index| index.0 < committed))
+    reads.iter().any(|(_, result)| result.is_ok_and(|index| index.0 < committed))
 }
 
 #[test]
@@ -255,7 +262,7 @@ fn early_read_is_stale() {
             net.deliver(0, node);
             net.deliver(node, 0);
         }
-        assert_eq!((net.commit(0), net.commit(1)), (2, 1));
+        assert_eq!((net.commit_index(0), net.commit_index(1)), (2, 1));
         net.drop_all();
         net.crash(0);
         net.expire_election_timer(1);
@@ -291,7 +298,7 @@ fn reused_read_is_stale() {
         net.read(0, 1, false);
         net.deliver_all();
         has_stale_read(&net, 0, 2);
-        net.nodes[0].reads.len() == 2 && net.commit(0) < net.commit(1)
+        net.nodes[0].reads.len() == 2 && net.commit_index(0) < net.commit_index(1)
     };
     assert!(!script(Bugs::default()));
     assert!(script(Bugs::default().with(Bug::ReusedRead)));
@@ -307,17 +314,17 @@ fn lease_read_with_stopped_clock_is_stale() {
         net.propose(0, 1).expect("the leader should accept the request");
         net.deliver_all();
         net.heartbeat(0);
-        let then = net.now;
+        let lease_start = net.now;
         net.isolate(0);
         net.elect(1);
         net.propose(1, 2).expect("the leader should accept the request");
         net.deliver_all();
         if clock_stopped {
-            net.now = then;
+            net.now = lease_start;
         }
         net.fire_timer(0, Timer::Heartbeat);
         net.read(0, 5, true);
-        has_stale_read(&net, 0, net.commit(1))
+        has_stale_read(&net, 0, net.commit_index(1))
     };
     assert!(!script(false));
     assert!(script(true));

@@ -53,10 +53,10 @@ mod tests {
     #[test]
     fn keeps_first_report_until_evicted() {
         let mut states = DigestHistory::default();
-        let report = |at: u64, node: u32| (at * 7, NodeId(node), at as u32);
+        let report = |index: u64, node: u32| (index * 7, NodeId(node), index as u32);
         let capacity = (PAGE_SIZE * MAX_PAGES) as u64;
-        for at in (1..=4 * capacity).step_by(2) {
-            assert_eq!(states.lookup_or_record(Index(at), report(at, 0)), None);
+        for index in (1..=4 * capacity).step_by(2) {
+            assert_eq!(states.lookup_or_record(Index(index), report(index, 0)), None);
         }
         assert_eq!(
             states.lookup_or_record(Index(4 * capacity - 1), report(1, 1)),
@@ -71,6 +71,10 @@ mod tests {
             states.lookup_or_record(Index(2 * capacity + 1), report(1, 1)),
             Some(report(2 * capacity + 1, 0))
         );
-        assert_eq!(states.lookup_or_record(Index(1), report(1, 1)), None, "the report should be evicted");
+        assert_eq!(
+            states.lookup_or_record(Index(1), report(1, 1)),
+            None,
+            "the report should be evicted"
+        );
     }
 }

@@ -66,18 +66,18 @@ impl TermRuns {
     /// The first index above `after` and up to `upto` where both terms are known and differ.
     pub(super) fn first_conflict(&self, other: &Self, after: Index, upto: Index) -> Option<Index> {
         let first_known = |terms: &Self| terms.runs.first().map(|(from, _)| *from);
-        let mut at = after.next().max(first_known(self)?).max(first_known(other)?);
+        let mut index = after.next().max(first_known(self)?).max(first_known(other)?);
         let end = upto.min(self.last).min(other.last);
-        while at <= end {
-            if self.term_at(at) != other.term_at(at) {
-                return Some(at);
+        while index <= end {
+            if self.term_at(index) != other.term_at(index) {
+                return Some(index);
             }
             // Skip to the next run boundary in either log.
-            let next = |terms: &Self| {
-                let run = terms.runs.partition_point(|(from, _)| *from <= at);
+            let next_run_start = |terms: &Self| {
+                let run = terms.runs.partition_point(|(from, _)| *from <= index);
                 terms.runs.get(run).map_or(Index(u64::MAX), |(from, _)| *from)
             };
-            at = next(self).min(next(other));
+            index = next_run_start(self).min(next_run_start(other));
         }
         None
     }
@@ -88,7 +88,7 @@ mod tests {
     use super::*;
     use shardlab_base::Rng;
 
-    fn of(terms: &[u32]) -> TermRuns {
+    fn encode(terms: &[u32]) -> TermRuns {
         let mut runs = TermRuns::default();
         for term in terms {
             runs.push(Term(*term));
@@ -100,25 +100,28 @@ mod tests {
     fn matches_vec_model() {
         let mut rng = Rng::derive(3, 3);
         for _ in 0..2_000 {
-            let draw = |rng: &mut Rng| -> Vec<u32> {
+            let random_terms = |rng: &mut Rng| -> Vec<u32> {
                 let mut term = 1;
-                let mut next = |rng: &mut Rng| {
+                let mut next_term = |rng: &mut Rng| {
                     term += rng.below(2) as u32;
                     term
                 };
-                (0..rng.below(9)).map(|_| next(rng)).collect()
+                (0..rng.below(9)).map(|_| next_term(rng)).collect()
             };
-            let (one, two) = (draw(&mut rng), draw(&mut rng));
+            let (left, right) = (random_terms(&mut rng), random_terms(&mut rng));
             let (after, upto) = (rng.below(9), rng.below(10));
             let expected = (after..upto)
                 .map(|position| position as usize)
-                .find(|position| matches!((one.get(*position), two.get(*position)), (Some(a), Some(b)) if a != b))
+                .find(|position| matches!((left.get(*position), right.get(*position)), (Some(a), Some(b)) if a != b))
                 .map(|position| Index(position as u64 + 1));
-            assert_eq!(of(&one).first_conflict(&of(&two), Index(after), Index(upto)), expected);
-            let mut truncated = of(&one);
+            assert_eq!(
+                encode(&left).first_conflict(&encode(&right), Index(after), Index(upto)),
+                expected
+            );
+            let mut truncated = encode(&left);
             truncated.truncate(Index(upto));
-            let prefix = &one[..one.len().min(upto as usize)];
-            assert_eq!(truncated, of(prefix));
+            let prefix = &left[..left.len().min(upto as usize)];
+            assert_eq!(truncated, encode(prefix));
             for (position, term) in prefix.iter().enumerate() {
                 assert_eq!(truncated.term_at(Index(position as u64 + 1)), Some(Term(*term)));
             }

@@ -4,9 +4,9 @@ use super::*;
 use crate::{EntryData, Membership};
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Default)]
-struct Numbers;
+struct TestPayload;
 
-impl Payload for Numbers {
+impl Payload for TestPayload {
     type Command = u32;
     type State = ();
     fn command_bytes(_: &u32) -> u64 {
@@ -35,7 +35,7 @@ impl History {
         history
     }
 
-    fn observe(&mut self, node: u32, event: &RaftEvent<Numbers>) -> &mut Self {
+    fn observe(&mut self, node: u32, event: &RaftEvent<TestPayload>) -> &mut Self {
         self.checker.observe(Time(u64::from(self.seq)), self.seq, NodeId(node), event);
         self.seq += 1;
         self
@@ -43,16 +43,16 @@ impl History {
 
     fn start(&mut self, node: u32, term: u32, last: (u64, u32)) -> &mut Self {
         self.checker.on_started(NodeId(node));
-        self.became(node, Role::Follower, term, last)
+        self.changes_role(node, Role::Follower, term, last)
     }
 
-    fn became(&mut self, node: u32, role: Role, term: u32, last: (u64, u32)) -> &mut Self {
+    fn changes_role(&mut self, node: u32, role: Role, term: u32, last: (u64, u32)) -> &mut Self {
         let last = EntryId::new(Index(last.0), Term(last.1));
         self.observe(node, &RaftEvent::RoleChanged { role, term: Term(term), last })
     }
 
-    fn leads(&mut self, node: u32, term: u32, last: (u64, u32)) -> &mut Self {
-        self.became(node, Role::Leader, term, last)
+    fn becomes_leader(&mut self, node: u32, term: u32, last: (u64, u32)) -> &mut Self {
+        self.changes_role(node, Role::Leader, term, last)
     }
 
     fn votes(&mut self, node: u32, to: u32, term: u32) -> &mut Self {
@@ -77,7 +77,7 @@ impl History {
     }
 
     fn commits(&mut self, node: u32, upto: u64) -> &mut Self {
-        self.observe(node, &RaftEvent::Committed { upto: Index(upto), counted: None })
+        self.observe(node, &RaftEvent::Committed { upto: Index(upto), quorum_members: None })
     }
 
     fn installs(&mut self, node: u32, entry_id: (u64, u32)) -> &mut Self {
@@ -88,8 +88,12 @@ impl History {
     /// Each invariant is paired with the sequence number of the earlier, conflicting event.
     #[track_caller]
     fn assert_violations(&self, expected: &[(RaftInvariant, Option<u32>)]) {
-        let found: Vec<_> =
-            self.checker.violations().iter().map(|v| (v.invariant, v.conflicting_seq)).collect();
+        let found: Vec<_> = self
+            .checker
+            .violations()
+            .iter()
+            .map(|violation| (violation.invariant, violation.conflicting_seq))
+            .collect();
         assert_eq!(found, expected, "{:#?}", self.checker.violations());
         if let Some(last) = self.checker.violations().last() {
             assert_eq!(last.seq, self.seq - 1, "the last event should cause the violation");
@@ -101,8 +105,10 @@ impl History {
 #[test]
 fn rejects_two_leaders_in_term() {
     let mut history = History::new(3);
-    history.leads(0, 1, (0, 0)).leads(1, 2, (0, 0)).assert_violations(&[]);
-    history.leads(2, 2, (0, 0)).assert_violations(&[(RaftInvariant::ElectionSafety, Some(4))]);
+    history.becomes_leader(0, 1, (0, 0)).becomes_leader(1, 2, (0, 0)).assert_violations(&[]);
+    history
+        .becomes_leader(2, 2, (0, 0))
+        .assert_violations(&[(RaftInvariant::ElectionSafety, Some(4))]);
 }
 
 #[test]
@@ -114,8 +120,8 @@ fn rejects_double_vote_across_restart() {
     history.votes(0, 1, 1).checker.on_wiped(NodeId(0));
     history.votes_as(7, 0, 2, 1).assert_violations(&[]);
     // The old replica id has already voted, despite the disk loss.
-    let lost = RaftEvent::DiskLost { replica: ReplicaId(8), last: EntryId::default() };
-    history.observe(0, &lost).votes_as(7, 0, 2, 1).votes_as(8, 0, 1, 1).assert_violations(&[]);
+    let disk_lost = RaftEvent::DiskLost { replica: ReplicaId(8), last: EntryId::default() };
+    history.observe(0, &disk_lost).votes_as(7, 0, 2, 1).votes_as(8, 0, 1, 1).assert_violations(&[]);
     history.votes(0, 2, 1).assert_violations(&[(RaftInvariant::OneVote, Some(3))]);
 }
 
@@ -123,17 +129,22 @@ fn rejects_double_vote_across_restart() {
 fn rejects_leader_truncation() {
     let mut history = History::new(3);
     history
-        .leads(0, 1, (0, 0))
+        .becomes_leader(0, 1, (0, 0))
         .appends(0, 0, &[(1, 1), (1, 2)])
         .appends(0, 2, &[(1, 3)])
         .assert_violations(&[]);
     history.truncates(0, 2).assert_violations(&[(RaftInvariant::LeaderAppendOnly, None)]);
     let mut history = History::new(3);
-    history.leads(0, 1, (0, 0)).appends(0, 0, &[(1, 1)]).became(0, Role::Follower, 2, (1, 1));
+    history.becomes_leader(0, 1, (0, 0)).appends(0, 0, &[(1, 1)]).changes_role(
+        0,
+        Role::Follower,
+        2,
+        (1, 1),
+    );
     history.truncates(0, 0).assert_violations(&[]);
     let mut history = History::new(3);
     history
-        .leads(0, 1, (0, 0))
+        .becomes_leader(0, 1, (0, 0))
         .installs(0, (4, 1))
         .assert_violations(&[(RaftInvariant::LeaderAppendOnly, None)]);
 }
@@ -166,21 +177,31 @@ fn rejects_log_gap() {
 #[test]
 fn rejects_incomplete_leader() {
     let mut history = History::new(3);
-    history.leads(0, 1, (0, 0)).appends(0, 0, &[(1, 7), (1, 8)]).appends(1, 0, &[(1, 7), (1, 8)]);
-    history.commits(0, 2).leads(1, 2, (2, 1)).assert_violations(&[]);
-    history.leads(2, 3, (0, 0)).assert_violations(&[(RaftInvariant::LeaderCompleteness, Some(6))]);
+    history.becomes_leader(0, 1, (0, 0)).appends(0, 0, &[(1, 7), (1, 8)]).appends(
+        1,
+        0,
+        &[(1, 7), (1, 8)],
+    );
+    history.commits(0, 2).becomes_leader(1, 2, (2, 1)).assert_violations(&[]);
+    history
+        .becomes_leader(2, 3, (0, 0))
+        .assert_violations(&[(RaftInvariant::LeaderCompleteness, Some(6))]);
     // A longer log can still be incomplete.
     let mut history = History::new(3);
-    history.leads(0, 2, (0, 0)).appends(0, 0, &[(2, 7)]).commits(0, 1);
-    history.appends(1, 0, &[(1, 3), (1, 4), (1, 5)]).leads(1, 3, (3, 1));
+    history.becomes_leader(0, 2, (0, 0)).appends(0, 0, &[(2, 7)]).commits(0, 1);
+    history.appends(1, 0, &[(1, 3), (1, 4), (1, 5)]).becomes_leader(1, 3, (3, 1));
     history.assert_violations(&[(RaftInvariant::LeaderCompleteness, Some(5))]);
 }
 
 #[test]
 fn stale_leader_may_lack_later_commits() {
     let mut history = History::new(3);
-    history.leads(0, 2, (0, 0)).appends(0, 0, &[(2, 7)]).appends(1, 0, &[(2, 7)]).commits(0, 1);
-    history.leads(2, 1, (0, 0)).assert_violations(&[]);
+    history
+        .becomes_leader(0, 2, (0, 0))
+        .appends(0, 0, &[(2, 7)])
+        .appends(1, 0, &[(2, 7)])
+        .commits(0, 1);
+    history.becomes_leader(2, 1, (0, 0)).assert_violations(&[]);
 }
 
 #[test]
@@ -210,9 +231,9 @@ fn rejects_truncating_committed_entries() {
 #[test]
 fn rejects_term_or_commit_regression() {
     let mut history = History::new(1);
-    history.became(0, Role::Follower, 4, (0, 0)).start(0, 3, (0, 0)).assert_violations(&[]);
+    history.changes_role(0, Role::Follower, 4, (0, 0)).start(0, 3, (0, 0)).assert_violations(&[]);
     history
-        .became(0, Role::Follower, 2, (0, 0))
+        .changes_role(0, Role::Follower, 2, (0, 0))
         .assert_violations(&[(RaftInvariant::Monotonicity, None)]);
     let mut history = History::new(1);
     history
@@ -246,14 +267,14 @@ fn reconstructs_log_after_restart() {
 #[test]
 fn snapshot_covers_log_prefix() {
     let mut history = History::new(3);
-    history.leads(0, 1, (0, 0)).appends(0, 0, &[(1, 7), (1, 8), (1, 9)]).commits(0, 3);
+    history.becomes_leader(0, 1, (0, 0)).appends(0, 0, &[(1, 7), (1, 8), (1, 9)]).commits(0, 3);
     history
         .installs(1, (2, 1))
         .commits(1, 2)
         .appends(1, 2, &[(1, 9)])
         .commits(1, 3)
         .assert_violations(&[]);
-    history.leads(1, 2, (3, 1)).assert_violations(&[]);
+    history.becomes_leader(1, 2, (3, 1)).assert_violations(&[]);
     history
         .installs(2, (2, 2))
         .commits(2, 2)
@@ -267,11 +288,16 @@ fn counts_coverage() {
         Membership::from_voters([NodeId(0)]).enter_joint(&[], true).expect("a voter should remain"),
     );
     let entry_id = EntryId::new(Index(1), Term(1));
-    history.became(0, Role::PreCandidate, 0, (0, 0)).became(0, Role::Candidate, 1, (0, 0));
+    history.changes_role(0, Role::PreCandidate, 0, (0, 0)).changes_role(
+        0,
+        Role::Candidate,
+        1,
+        (0, 0),
+    );
     history
         .votes(0, 0, 1)
         .votes(1, 0, 1)
-        .leads(0, 1, (0, 0))
+        .becomes_leader(0, 1, (0, 0))
         .appends(0, 0, &[(1, 7)])
         .commits(0, 1);
     history.observe(0, &RaftEvent::Members { index: Index(1), members }).truncates(1, 0);
@@ -320,7 +346,7 @@ fn tolerates_many_violations_and_extreme_indexes() {
     }
     // The cap is per invariant, so one cannot hide another.
     let invariants = [RaftInvariant::StateMachineSafety, RaftInvariant::Monotonicity];
-    let of = |invariant| {
+    let violation_count = |invariant| {
         history
             .checker
             .violations()
@@ -328,7 +354,7 @@ fn tolerates_many_violations_and_extreme_indexes() {
             .filter(|violation| violation.invariant == invariant)
             .count()
     };
-    assert_eq!(invariants.map(of), [MAX_VIOLATIONS; 2]);
+    assert_eq!(invariants.map(violation_count), [MAX_VIOLATIONS; 2]);
     assert!(history.checker.violation_count() > MAX_VIOLATIONS as u32);
     history.commits(u32::MAX, u64::MAX).truncates(0, u64::MAX).appends(
         0,

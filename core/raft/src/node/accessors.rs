@@ -42,7 +42,7 @@ impl<P: Payload> Node<P> {
     /// `time` is on the local clock.
     #[must_use]
     pub fn has_leader_contact_since(&self, time: Time) -> bool {
-        self.last_leader_contact.is_some_and(|heard| heard > time)
+        self.last_leader_contact.is_some_and(|last_contact| last_contact > time)
     }
 
     #[must_use]
@@ -86,8 +86,9 @@ impl<P: Payload> Node<P> {
 
     #[must_use]
     pub fn members_at(&self, index: Index) -> Rc<Membership> {
-        let at = self.memberships.partition_point(|(from, _)| *from <= index).saturating_sub(1);
-        self.memberships[at].1.clone()
+        let position =
+            self.memberships.partition_point(|(from, _)| *from <= index).saturating_sub(1);
+        self.memberships[position].1.clone()
     }
 
     /// Responses in the current election: the voter and whether it granted its vote.

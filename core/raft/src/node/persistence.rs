@@ -142,7 +142,8 @@ impl<P: Payload> Node<P> {
 
     pub(crate) fn message(&self, to: NodeId, body: Body<P>) -> Message<P> {
         let peer = self.leader_state.progress.iter().find(|(node, _)| *node == to);
-        let to = peer.map_or_else(|| self.members().replica_of(to), |(_, it)| it.replica);
+        let to =
+            peer.map_or_else(|| self.members().replica_of(to), |(_, progress)| progress.replica);
         Message { term: self.term, replica: self.replica, to, body }
     }
 
@@ -199,24 +200,24 @@ impl<P: Payload> Node<P> {
     pub(crate) fn on_write_completed(&mut self, write_seq: u32, ctx: &mut NodeContext<'_, P>) {
         self.write_state.completed = write_seq;
         self.write_state.barrier = self.write_state.barrier.filter(|barrier| *barrier != write_seq);
-        let mut reached = None;
+        let mut last_durable = None;
         while self
             .write_state
             .appends
             .front()
-            .is_some_and(|(at, _)| at.wrapping_sub(write_seq) as i32 <= 0)
+            .is_some_and(|(seq, _)| seq.wrapping_sub(write_seq) as i32 <= 0)
         {
-            reached = self.write_state.appends.pop_front().map(|(_, entry_id)| entry_id);
+            last_durable = self.write_state.appends.pop_front().map(|(_, entry_id)| entry_id);
         }
         while self
             .write_state
             .log_changes
             .front()
-            .is_some_and(|(at, _)| at.wrapping_sub(write_seq) as i32 <= 0)
+            .is_some_and(|(seq, _)| seq.wrapping_sub(write_seq) as i32 <= 0)
         {
             self.write_state.log_changes.pop_front();
         }
-        if let Some(entry_id) = reached.filter(|entry_id| self.log.contains(*entry_id)) {
+        if let Some(entry_id) = last_durable.filter(|entry_id| self.log.contains(*entry_id)) {
             self.leader_state.durable_index = self.leader_state.durable_index.max(entry_id.index);
             if self.role == Role::Leader {
                 self.maybe_commit(ctx);

@@ -1,6 +1,6 @@
 //! Data loss and readmission.
 
-use super::Numbers;
+use super::TestPayload;
 use super::net::{TestMessage, TestNetwork, entry_id, ids};
 use crate::{Body, Durable, Index, RaftError, RaftEvent, ReplicaId, Role, Timer, Write};
 use shardlab_base::{Duration, NodeId, Rng};
@@ -41,8 +41,8 @@ fn wiped_node_is_readmitted() {
     assert_ne!(net.node(2).replica(), ReplicaId::FIRST);
     assert!(!net.node(2).needs_readmission() && net.node(2).is_promotable());
     assert_eq!(net.nodes[2].applied, net.nodes[0].applied);
-    let learner = |note: &(u32, RaftEvent<Numbers>)| matches!(&note.1, RaftEvent::Members { members, .. } if members.learners == ids(&[2]));
-    assert!(net.events.iter().any(learner), "node 2 should rejoin as a learner");
+    let is_demotion = |event: &(u32, RaftEvent<TestPayload>)| matches!(&event.1, RaftEvent::Members { members, .. } if members.learners == ids(&[2]));
+    assert!(net.events.iter().any(is_demotion), "node 2 should rejoin as a learner");
     // The new replica id survives a restart.
     net.restart(2);
     assert!(!net.node(2).needs_readmission());
@@ -54,9 +54,9 @@ fn wiped_node_is_excluded_from_quorums() {
     net.isolate(1);
     wipe(&mut net, 2);
     net.propose(0, 9).expect("the leader should accept the request");
-    let commit = net.commit(0);
+    let commit = net.commit_index(0);
     run_heartbeats(&mut net, 2);
-    assert_eq!(net.commit(0), commit, "the wiped node must not count toward the quorum");
+    assert_eq!(net.commit_index(0), commit, "the wiped node must not count toward the quorum");
     // Node 1 campaigns; only node 2 could vote, and must not.
     net.crash(0);
     net.heal();
@@ -87,8 +87,8 @@ fn leader_detects_lying_disk() {
     let before = net.delivered;
     net.deliver_all();
     assert!(net.delivered - before < 30, "{} messages", net.delivered - before);
-    let data_lost = |note: &(u32, RaftEvent<Numbers>)| {
-        matches!(note, (0, RaftEvent::FollowerLostData { node: NodeId(2), .. }))
+    let data_lost = |event: &(u32, RaftEvent<TestPayload>)| {
+        matches!(event, (0, RaftEvent::FollowerLostData { node: NodeId(2), .. }))
     };
     assert!(net.events.iter().any(data_lost));
     assert!(net.node(2).needs_readmission());
@@ -118,7 +118,7 @@ fn data_loss_notice_is_resent() {
 #[test]
 fn replies_from_old_replica_are_ignored() {
     let mut net = three_node_cluster(4);
-    let last = net.last(0).index;
+    let last = net.last_entry(0).index;
     wipe(&mut net, 2);
     run_heartbeats(&mut net, 1);
     let replica = net.node(2).replica();
@@ -133,10 +133,11 @@ fn replies_from_old_replica_are_ignored() {
 #[test]
 fn stale_rejection_is_not_data_loss() {
     let mut net = three_node_cluster(4);
-    net.inject(2, 0, 1, Body::Rejected { prev: Index(3), hint: entry_id(1, 1), acked: false });
+    net.inject(2, 0, 1, Body::Rejected { prev: Index(3), hint: entry_id(1, 1), prev_acked: false });
     net.deliver_all();
-    let data_lost =
-        |note: &(u32, RaftEvent<Numbers>)| matches!(note.1, RaftEvent::FollowerLostData { .. });
+    let data_lost = |event: &(u32, RaftEvent<TestPayload>)| {
+        matches!(event.1, RaftEvent::FollowerLostData { .. })
+    };
     assert!(!net.events.iter().any(data_lost));
 }
 
@@ -153,12 +154,12 @@ fn corruption_covered_by_snapshot_is_harmless() {
     net.nodes[2].durable.corruption.entries.push(base.next());
     net.start(2);
     assert!(!net.node(2).needs_readmission());
-    assert_eq!(net.last(2), net.last(0), "entries after the snapshot should be intact");
+    assert_eq!(net.last_entry(2), net.last_entry(0), "entries after the snapshot should be intact");
     assert_eq!(net.nodes[2].durable.log, *net.node(2).log());
     net.propose(0, 100).expect("the leader should accept the request");
     net.deliver_all();
     assert_eq!(net.nodes[2].durable.log, *net.node(2).log());
-    assert_eq!(net.nodes[2].durable.log.last(), net.last(0));
+    assert_eq!(net.nodes[2].durable.log.last(), net.last_entry(0));
 }
 
 #[test]
@@ -195,7 +196,7 @@ fn recovery_reconciles_memory_and_disk() {
             intact += 1;
         }
         run_heartbeats(&mut net, 8);
-        assert_eq!(net.last(2), net.last(0), "{corruption:?}");
+        assert_eq!(net.last_entry(2), net.last_entry(0), "{corruption:?}");
         assert_eq!(net.node(0).members().voters, ids(&[0, 1, 2]), "{corruption:?}");
     }
     assert!(lost > 200 && intact > 200, "{lost} runs with data loss, {intact} without");
@@ -204,7 +205,7 @@ fn recovery_reconciles_memory_and_disk() {
 #[test]
 fn any_subset_of_inflight_writes_may_survive() {
     let mut rng = Rng::derive(12, 4);
-    let mut several = 0;
+    let mut multi_write_runs = 0;
     for round in 0..2_000 {
         let mut net = TestNetwork::from_logs(&[&[1, 1, 3], &[1, 1, 2, 2], &[1, 1]], |_| {});
         net.stall_writes(1);
@@ -220,15 +221,15 @@ fn any_subset_of_inflight_writes_may_survive() {
             net.deliver_all();
         }
         let acked = net.nodes[1].durable.clone();
-        let writes: alloc::vec::Vec<Write<Numbers>> = net.take_writes(1);
-        several += u32::from(writes.len() > 1);
+        let writes: alloc::vec::Vec<Write<TestPayload>> = net.take_writes(1);
+        multi_write_runs += u32::from(writes.len() > 1);
         net.crash(1);
         for write in writes {
             match rng.below(3) {
                 0 => write.apply(&mut net.nodes[1].durable),
                 1 => {
-                    if let Some(left) = write.tear(&mut rng) {
-                        left.apply(&mut net.nodes[1].durable);
+                    if let Some(surviving) = write.tear(&mut rng) {
+                        surviving.apply(&mut net.nodes[1].durable);
                     }
                 }
                 _ => {}
@@ -240,9 +241,9 @@ fn any_subset_of_inflight_writes_may_survive() {
         assert!(net.node(1).term() >= acked.hard_state.term);
         assert_eq!(net.nodes[1].durable.log, *net.node(1).log(), "{round}");
         run_heartbeats(&mut net, 4);
-        assert_eq!(net.terms(1), net.terms(0), "{round}");
+        assert_eq!(net.log_terms(1), net.log_terms(0), "{round}");
     }
-    assert!(several > 500, "{several}");
+    assert!(multi_write_runs > 500, "{multi_write_runs}");
 }
 
 #[test]
@@ -251,7 +252,8 @@ fn wiped_new_voter_does_not_block_joint_change() {
     net.elect(0);
     net.propose(0, 7).expect("the leader should accept the request");
     net.deliver_all();
-    net.step(0, |node, ctx| node.reconfigure(&ids(&[0, 1, 4]), &[], ctx)).expect("the leader should accept the request");
+    net.step(0, |node, ctx| node.reconfigure(&ids(&[0, 1, 4]), &[], ctx))
+        .expect("the leader should accept the request");
     net.deliver_all();
     net.heartbeat(0);
     assert_eq!(net.node(0).members().voters, ids(&[0, 1, 4]));
@@ -259,7 +261,8 @@ fn wiped_new_voter_does_not_block_joint_change() {
     wipe(&mut net, 3);
     // Bypass the catch-up phase.
     let changes = net.node(0).members().changes_to(&ids(&[0, 2, 3]), &[]);
-    net.step(0, |node, ctx| node.propose_membership_change(&changes, true, ctx)).expect("the leader should accept the request");
+    net.step(0, |node, ctx| node.propose_membership_change(&changes, true, ctx))
+        .expect("the leader should accept the request");
     net.deliver_all();
     assert!(net.node(0).members().is_joint(), "the two wiped incoming voters must not count yet");
     run_heartbeats(&mut net, 8);
@@ -307,28 +310,28 @@ fn messages_to_old_replica_are_ignored() {
     net.propose(0, 8).expect("the leader should accept the request");
     net.deliver_all();
     let old_replica = ReplicaId::FIRST;
-    let (term, last) = (net.node(0).term(), net.last(0));
+    let (term, last) = (net.node(0).term(), net.last_entry(0));
     let snapshot = net.node(0).snapshot.clone().expect("the leader should have a snapshot");
     let (entry, last_included) = (net.node(0).log().slice(Index(6), 100), snapshot.last_included);
     wipe(&mut net, 2);
-    let late = [
+    let delayed_messages = [
         Body::Heartbeat { commit: last, round: 0, timestamp: net.now },
         Body::Append {
             prev: entry_id(0, 0),
             entries: entry.clone(),
             commit: last.index,
-            acked: false,
+            prev_acked: false,
         },
-        Body::Append { prev: last, entries: entry, commit: last.index, acked: true },
+        Body::Append { prev: last, entries: entry, commit: last.index, prev_acked: true },
         Body::InstallSnapshot { last_included, offset: 0, bytes: 9, snapshot: Some(snapshot) },
         Body::DataLost,
         Body::TimeoutNow,
     ];
     let replica = net.node(2).replica();
-    for body in late {
+    for body in delayed_messages {
         let message = TestMessage { term, replica: old_replica, to: old_replica, body };
         net.deliver_message(0, 2, message);
-        assert_eq!((net.last(2), net.commit(2)), (entry_id(0, 0), 0));
+        assert_eq!((net.last_entry(2), net.commit_index(2)), (entry_id(0, 0), 0));
         assert_eq!((net.node(2).safe_time(), net.node(2).replica()), (None, replica));
         assert_eq!(net.role(2), Role::Follower);
         assert!(net.in_flight.is_empty(), "the new replica should not reply");
@@ -383,7 +386,11 @@ fn crash_before_new_id_is_durable_does_not_hide_loss() {
         let peer = net.node(0).progress().iter().find(|(node, _)| *node == NodeId(2));
         peer.map(|(_, progress)| (progress.replica, progress.data_lost))
     };
-    assert_eq!(data_lost(&net), Some((ReplicaId::FIRST, true)), "the leader should not know the new replica id");
+    assert_eq!(
+        data_lost(&net),
+        Some((ReplicaId::FIRST, true)),
+        "the leader should not know the new replica id"
+    );
     net.crash(2);
     net.nodes[2].unstall_disk();
     net.start(2);
@@ -408,8 +415,8 @@ fn follower_with_data_loss_confirms_nothing() {
     net.read(0, 1, false);
     run_heartbeats(&mut net, 1);
     assert_eq!(net.nodes[0].reads, []);
-    let refused = net.step(0, |node, ctx| node.transfer(NodeId(2), ctx));
-    assert_eq!(refused, Err(RaftError::NotVoter));
+    let result = net.step(0, |node, ctx| node.transfer(NodeId(2), ctx));
+    assert_eq!(result, Err(RaftError::NotVoter));
     net.fire_timer(0, Timer::CheckQuorum);
     net.deliver_all();
     net.fire_timer(0, Timer::CheckQuorum);
@@ -429,8 +436,8 @@ fn heartbeat_to_old_replica_commits_nothing() {
     net.propose(1, 7).expect("the leader should accept the request");
     net.deliver_all();
     net.heartbeat(1);
-    let committed = net.last(1);
-    assert_eq!(net.commit(2), committed.index.0);
+    let committed = net.last_entry(1);
+    assert_eq!(net.commit_index(2), committed.index.0);
     for number in 8..12 {
         net.propose(0, number).expect("the stale leader should still accept proposals");
     }
@@ -438,16 +445,16 @@ fn heartbeat_to_old_replica_commits_nothing() {
     net.isolate(1);
     wipe(&mut net, 2);
     run_heartbeats(&mut net, 3);
-    let theirs = |net: &TestNetwork| net.node(2).log().term(committed.index);
-    assert!(theirs(&net).is_some_and(|term| term < committed.term));
+    let follower_entry_term = |net: &TestNetwork| net.node(2).log().term(committed.index);
+    assert!(follower_entry_term(&net).is_some_and(|term| term < committed.term));
     net.heal();
     net.drop_all();
     net.fire_timer(1, crate::Timer::Heartbeat);
     net.deliver(1, 2);
-    assert!(net.commit(2) < committed.index.0, "the conflicting entry must not be committed");
+    assert!(net.commit_index(2) < committed.index.0, "the conflicting entry must not be committed");
     net.deliver_all();
     run_heartbeats(&mut net, 8);
-    assert_eq!(theirs(&net), Some(committed.term));
+    assert_eq!(follower_entry_term(&net), Some(committed.term));
     assert_eq!(net.nodes[2].applied, net.nodes[1].applied);
 }
 
@@ -456,11 +463,15 @@ fn wiped_node_with_higher_term_is_readmitted() {
     let mut net = three_node_cluster(3);
     wipe(&mut net, 2);
     // A long-isolated node campaigns with a high term.
-    net.inject(1, 2, 9, Body::RequestVote { pre: false, last: entry_id(0, 0), forced: false });
+    net.inject(1, 2, 9, Body::RequestVote { pre_vote: false, last: entry_id(0, 0), forced: false });
     net.drop_all();
     assert_eq!((net.term(2), net.term(0)), (9, 1));
     run_heartbeats(&mut net, 1);
-    assert_eq!((net.role(0), net.term(0)), (Role::Follower, 9), "the rejection should carry the higher term");
+    assert_eq!(
+        (net.role(0), net.term(0)),
+        (Role::Follower, 9),
+        "the rejection should carry the higher term"
+    );
     net.advance_time(Duration::seconds(1));
     net.elect(0);
     run_heartbeats(&mut net, 8);

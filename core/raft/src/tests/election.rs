@@ -1,6 +1,6 @@
 //! Elections and terms.
 
-use super::Numbers;
+use super::TestPayload;
 use super::net::{TestNetwork, entry_id, ids};
 use crate::{Body, Config, Index, RaftEvent, Role, Term, Timer};
 use alloc::rc::Rc;
@@ -15,7 +15,11 @@ fn starts_as_follower_with_random_timeout() {
         let mut net = TestNetwork::new(5);
         for _ in 0..40 {
             assert_eq!((net.role(node), net.term(node)), (Role::Follower, 0));
-            let timeout = net.node(node).election_deadline().expect("the node should be promotable").since(net.now);
+            let timeout = net
+                .node(node)
+                .election_deadline()
+                .expect("the node should be promotable")
+                .since(net.now);
             assert!(low <= timeout && timeout <= high, "{timeout}");
             timeouts.push(timeout);
             net.restart(node);
@@ -41,7 +45,7 @@ fn all_roles_adopt_higher_term() {
             prev: entry_id(0, 0),
             entries: Rc::new([]),
             commit: Index(0),
-            acked: false,
+            prev_acked: false,
         };
         net.inject(1, 0, 7, body);
         assert_eq!((net.role(0), net.term(0)), (Role::Follower, 7));
@@ -57,14 +61,18 @@ fn stale_term_messages_are_ignored() {
     net.propose(0, 5).expect("the leader should accept the request");
     net.deliver_all();
     net.elect(1);
-    let (term, last, commit) = (net.term(2), net.last(2), net.node(2).commit());
-    let append =
-        Body::Append { prev: entry_id(0, 0), entries: Rc::new([]), commit: Index(9), acked: false };
+    let (term, last, commit) = (net.term(2), net.last_entry(2), net.node(2).commit());
+    let append = Body::Append {
+        prev: entry_id(0, 0),
+        entries: Rc::new([]),
+        commit: Index(9),
+        prev_acked: false,
+    };
     for body in [
         append,
         Body::Heartbeat { commit: entry_id(9, 1), round: 3, timestamp: net.now },
-        Body::RequestVote { pre: false, last: entry_id(99, 99), forced: true },
-        Body::Vote { pre: false, granted: true },
+        Body::RequestVote { pre_vote: false, last: entry_id(99, 99), forced: true },
+        Body::Vote { pre_vote: false, granted: true },
         Body::Appended { upto: Index(9) },
         Body::TimeoutNow,
     ] {
@@ -72,7 +80,7 @@ fn stale_term_messages_are_ignored() {
             let role = net.role(node);
             net.inject(0, node, 1, body.clone());
             assert_eq!((net.role(node), net.term(node)), (role, term));
-            assert_eq!((net.last(node), net.node(node).commit()), (last, commit));
+            assert_eq!((net.last_entry(node), net.node(node).commit()), (last, commit));
         }
     }
 }
@@ -80,25 +88,25 @@ fn stale_term_messages_are_ignored() {
 #[test]
 fn votes_once_per_term_across_restart() {
     let mut net = TestNetwork::with_config(3, |config| config.check_quorum = false);
-    let request = Body::RequestVote { pre: false, last: entry_id(0, 0), forced: false };
-    let answer = |net: &mut TestNetwork, from: u32, term: u32| {
+    let request = Body::RequestVote { pre_vote: false, last: entry_id(0, 0), forced: false };
+    let request_vote = |net: &mut TestNetwork, from: u32, term: u32| {
         net.drop_all();
         net.inject(from, 2, term, request.clone());
-        net.take(2, from).map(|it| it.body)
+        net.take_message(2, from).map(|it| it.body)
     };
-    let yes = Some(Body::Vote { pre: false, granted: true });
-    let no = Some(Body::Vote { pre: false, granted: false });
-    assert_eq!(answer(&mut net, 0, 1), yes);
-    assert_eq!(answer(&mut net, 1, 1), no, "the node already voted in this term");
-    assert_eq!(answer(&mut net, 0, 1), yes, "a repeated request should be granted");
+    let yes = Some(Body::Vote { pre_vote: false, granted: true });
+    let no = Some(Body::Vote { pre_vote: false, granted: false });
+    assert_eq!(request_vote(&mut net, 0, 1), yes);
+    assert_eq!(request_vote(&mut net, 1, 1), no, "the node already voted in this term");
+    assert_eq!(request_vote(&mut net, 0, 1), yes, "a repeated request should be granted");
     net.restart(2);
-    assert_eq!(answer(&mut net, 1, 1), no, "the vote should survive a restart");
-    assert_eq!(answer(&mut net, 1, 2), yes);
+    assert_eq!(request_vote(&mut net, 1, 1), no, "the vote should survive a restart");
+    assert_eq!(request_vote(&mut net, 1, 2), yes);
 }
 
 #[test]
 fn vote_requires_up_to_date_log() {
-    for (theirs, expected) in [
+    for (candidate_last, expected) in [
         ((0, 0), false),
         ((1, 2), false),
         ((2, 2), true),
@@ -113,25 +121,35 @@ fn vote_requires_up_to_date_log() {
                 net.expire_election_timer(0);
                 net.drop_all();
             }
-            let last = entry_id(theirs.0, theirs.1);
-            net.inject(1, 0, 9, Body::RequestVote { pre: false, last, forced: false });
-            let granted = Body::Vote { pre: false, granted: expected };
-            assert_eq!(net.take(0, 1).map(|it| it.body), Some(granted), "{theirs:?}");
+            let last = entry_id(candidate_last.0, candidate_last.1);
+            net.inject(1, 0, 9, Body::RequestVote { pre_vote: false, last, forced: false });
+            let granted = Body::Vote { pre_vote: false, granted: expected };
+            assert_eq!(
+                net.take_message(0, 1).map(|it| it.body),
+                Some(granted),
+                "{candidate_last:?}"
+            );
         }
     }
 }
 
 #[test]
-fn every_pattern_of_votes_decides_in_one_round() {
+fn role_follows_tally_for_all_vote_combinations() {
     // Each base-3 digit of `pattern` is one peer's response: 0 denies, 1 grants, 2 is no reply.
     for size in [1_u32, 3, 5] {
         for pattern in 0..3_u32.pow(size - 1) {
             let mut net = TestNetwork::with_config(size, |config| config.pre_vote = false);
             net.expire_election_timer(0);
             net.drop_all();
-            let digits: Vec<u32> = (0..size - 1).map(|at| pattern / 3_u32.pow(at) % 3).collect();
-            for (at, digit) in digits.iter().enumerate().filter(|(_, digit)| **digit < 2) {
-                net.inject(at as u32 + 1, 0, 1, Body::Vote { pre: false, granted: *digit == 1 });
+            let digits: Vec<u32> =
+                (0..size - 1).map(|voter| pattern / 3_u32.pow(voter) % 3).collect();
+            for (voter, digit) in digits.iter().enumerate().filter(|(_, digit)| **digit < 2) {
+                net.inject(
+                    voter as u32 + 1,
+                    0,
+                    1,
+                    Body::Vote { pre_vote: false, granted: *digit == 1 },
+                );
             }
             let yes = 1 + digits.iter().filter(|it| **it == 1).count() as u32;
             let no = digits.iter().filter(|it| **it == 0).count() as u32;
@@ -146,7 +164,7 @@ fn every_pattern_of_votes_decides_in_one_round() {
 }
 
 #[test]
-fn a_split_vote_ends_in_the_next_term() {
+fn split_vote_resolves_in_next_term() {
     let mut net = TestNetwork::with_config(4, |config| config.pre_vote = false);
     net.expire_election_timer(0);
     net.fire_timer(1, Timer::Election);
@@ -178,7 +196,7 @@ fn a_candidate_concedes_to_the_leader_of_its_term() {
                 prev: entry_id(0, 0),
                 entries: Rc::new([]),
                 commit: Index(0),
-                acked: false,
+                prev_acked: false,
             },
         };
         net.inject(1, 0, 1, body);
@@ -219,9 +237,9 @@ fn a_new_leader_overwrites_newer_entries_that_are_not_committed() {
                 net.heal();
             }
         }
-        let terms = net.terms(0);
+        let terms = net.log_terms(0);
         for node in 1..5 {
-            assert_eq!(net.terms(node), terms, "pre-vote {pre_vote}, node {node}");
+            assert_eq!(net.log_terms(node), terms, "pre-vote {pre_vote}, node {node}");
         }
         assert_eq!(&terms[..1], [1]);
     }
@@ -238,7 +256,7 @@ fn late_self_vote_is_ignored() {
     net.inject(1, 0, 1, Body::Heartbeat { commit: entry_id(0, 0), round: 1, timestamp: net.now });
     net.resume_writes(0);
     assert_eq!(net.role(0), Role::Follower);
-    net.inject(2, 0, 1, Body::Vote { pre: false, granted: true });
+    net.inject(2, 0, 1, Body::Vote { pre_vote: false, granted: true });
     assert_eq!(net.role(0), Role::Follower, "a peer's late vote should also be ignored");
     // The previous term's self-vote becomes durable during the next candidacy.
     let mut net = TestNetwork::with_config(3, |config| config.pre_vote = false);
@@ -262,9 +280,10 @@ fn write_completed_in_later_term_is_ignored() {
     let entry = crate::Entry::new(Term(2), crate::EntryData::Command(9));
     let prev = net.node(0).log().last();
     let prev = entry_id(prev.index.0 - 1, 1);
-    let body = Body::Append { prev, entries: Rc::new([entry]), commit: Index(0), acked: false };
+    let body =
+        Body::Append { prev, entries: Rc::new([entry]), commit: Index(0), prev_acked: false };
     net.inject(1, 0, 2, body);
-    assert_eq!(net.last(0), entry_id(2, 2), "the new leader should overwrite the entry");
+    assert_eq!(net.last_entry(0), entry_id(2, 2), "the new leader should overwrite the entry");
     net.advance_time(Duration::seconds(1));
     net.drop_all();
     // Campaign again while writes from earlier terms are still in flight.
@@ -274,9 +293,9 @@ fn write_completed_in_later_term_is_ignored() {
         net.deliver_all();
     }
     assert_eq!(net.role(0), Role::Leader);
-    assert_eq!(net.commit(0), net.last(0).index.0);
+    assert_eq!(net.commit_index(0), net.last_entry(0).index.0);
     assert_eq!(
-        net.terms(0),
+        net.log_terms(0),
         net.nodes[0].durable.log.iter_from(Index(1)).map(|it| it.1.term.0).collect::<Vec<_>>()
     );
 }
@@ -286,7 +305,8 @@ fn non_voters_do_not_campaign() {
     let mut net = TestNetwork::new(4);
     net.elect(0);
     let (voters, learners) = (ids(&[0, 1]), ids(&[2]));
-    net.step(0, |node, ctx| node.reconfigure(&voters, &learners, ctx)).expect("the leader should accept the request");
+    net.step(0, |node, ctx| node.reconfigure(&voters, &learners, ctx))
+        .expect("the leader should accept the request");
     net.deliver_all();
     net.heartbeat(0);
     assert_eq!(net.node(2).members().learners, learners);
@@ -309,15 +329,16 @@ fn non_voters_do_not_campaign() {
 fn unapplied_membership_blocks_campaign() {
     let mut net = TestNetwork::new(3);
     net.elect(0);
-    net.step(0, |node, ctx| node.reconfigure(&ids(&[0, 1, 2]), &ids(&[3]), ctx)).expect("the leader should accept the request");
+    net.step(0, |node, ctx| node.reconfigure(&ids(&[0, 1, 2]), &ids(&[3]), ctx))
+        .expect("the leader should accept the request");
     net.deliver_all();
     net.heartbeat(0);
     // Simulate a committed but unapplied change.
     let test_node = &mut net.nodes[1];
     let node = test_node.node.as_mut().expect("the node should be running");
-    let since = node.membership_index();
-    assert!(since > Index(0) && node.commit() >= since);
-    node.applied = since.prev();
+    let change_index = node.membership_index();
+    assert!(change_index > Index(0) && node.commit() >= change_index);
+    node.applied = change_index.prev();
     net.advance_time(Duration::seconds(1));
     let mut effects = Vec::new();
     let mut rng = shardlab_base::Rng::derive(1, 1);
@@ -341,7 +362,8 @@ fn removed_voter_may_campaign_until_commit() {
     let mut net = TestNetwork::new(3);
     net.elect(0);
     net.partition(&[1, 2], &[0]);
-    net.step(0, |node, ctx| node.reconfigure(&ids(&[1, 2]), &[], ctx)).expect("the leader should accept the request");
+    net.step(0, |node, ctx| node.reconfigure(&ids(&[1, 2]), &[], ctx))
+        .expect("the leader should accept the request");
     net.deliver_all();
     // The isolated leader steps down with the longest log.
     net.fire_timer(0, Timer::CheckQuorum);
@@ -351,12 +373,12 @@ fn removed_voter_may_campaign_until_commit() {
     net.heal();
     net.expire_election_timer(0);
     net.deliver_all();
-    let led = |note: &(u32, RaftEvent<Numbers>)| {
-        matches!(note, (0, RaftEvent::RoleChanged { role: Role::Leader, term: Term(2), .. }))
+    let is_reelection = |event: &(u32, RaftEvent<TestPayload>)| {
+        matches!(event, (0, RaftEvent::RoleChanged { role: Role::Leader, term: Term(2), .. }))
     };
-    assert!(net.events.iter().any(led), "node 0 should be re-elected");
+    assert!(net.events.iter().any(is_reelection), "node 0 should be re-elected");
     assert_eq!(net.role(0), Role::Follower, "node 0 should step down once its removal commits");
-    assert_eq!(net.commit(1), net.last(0).index.0);
+    assert_eq!(net.commit_index(1), net.last_entry(0).index.0);
     net.elect(1);
     assert!(!net.node(0).is_promotable());
 }

@@ -1,6 +1,6 @@
 //! Log replication, commitment and recovery.
 
-use super::Numbers;
+use super::TestPayload;
 use super::net::{TestNetwork, entry_id};
 use crate::{
     Body, Entry, EntryData, Index, Log, Node, RaftError, RaftEvent, Role, Term, Timer, Write,
@@ -9,7 +9,7 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::{Duration, NodeId, Rng};
 
-fn entries(terms: &[u32]) -> Rc<[Entry<Numbers>]> {
+fn entries(terms: &[u32]) -> Rc<[Entry<TestPayload>]> {
     terms.iter().map(|term| Entry::new(Term(*term), EntryData::Command(*term))).collect()
 }
 
@@ -34,11 +34,11 @@ fn an_entry_of_an_old_term_is_not_committed_by_counting() {
     net.drop_all();
     net.inject(1, 0, 4, Body::Appended { upto: Index(2) });
     net.inject(2, 0, 4, Body::Appended { upto: Index(2) });
-    assert_eq!(net.commit(0), 0, "an old-term entry on a majority may still be overwritten");
+    assert_eq!(net.commit_index(0), 0, "an old-term entry on a majority may still be overwritten");
     net.inject(1, 0, 4, Body::Appended { upto: Index(3) });
-    assert_eq!(net.commit(0), 0, "only two of five nodes have the no-op");
+    assert_eq!(net.commit_index(0), 0, "only two of five nodes have the no-op");
     net.inject(2, 0, 4, Body::Appended { upto: Index(3) });
-    assert_eq!(net.commit(0), 3, "committing the no-op commits all earlier entries");
+    assert_eq!(net.commit_index(0), 3, "committing the no-op commits all earlier entries");
 }
 
 #[test]
@@ -53,9 +53,9 @@ fn divergent_logs_converge() {
         &[1, 1, 1, 4, 4, 4, 4],
         &[1, 1, 1, 2, 2, 2, 3, 3, 3, 3, 3],
     ];
-    for shape in followers {
+    for follower_log in followers {
         // A third node has the leader's log and supplies the deciding vote.
-        let mut net = TestNetwork::from_logs(&[leader, shape, leader], |_| {});
+        let mut net = TestNetwork::from_logs(&[leader, follower_log, leader], |_| {});
         for node in &mut net.nodes {
             node.durable.hard_state.term = Term(7);
         }
@@ -64,9 +64,9 @@ fn divergent_logs_converge() {
         }
         net.elect(0);
         net.heartbeat(0);
-        assert_eq!(net.terms(0), [leader, &[8]].concat());
-        assert_eq!(net.terms(1), net.terms(0), "{shape:?}");
-        assert_eq!(net.commit(1), 11);
+        assert_eq!(net.log_terms(0), [leader, &[8]].concat());
+        assert_eq!(net.log_terms(1), net.log_terms(0), "{follower_log:?}");
+        assert_eq!(net.commit_index(1), 11);
         assert_eq!(net.nodes[1].applied, net.nodes[0].applied);
     }
 }
@@ -81,10 +81,10 @@ fn append_requires_matching_prev() {
             prev: entry_id(prev.0, prev.1),
             entries: entries(&[2]),
             commit: Index(0),
-            acked: false,
+            prev_acked: false,
         };
         net.inject(1, 0, 2, body);
-        let sent = net.take(0, 1).map(|it| it.body);
+        let sent = net.take_message(0, 1).map(|it| it.body);
         assert_eq!(matches!(sent, Some(Body::Appended { .. })), accepted, "{prev:?} {sent:?}");
         assert_eq!(matches!(sent, Some(Body::Rejected { .. })), !accepted, "{prev:?} {sent:?}");
     }
@@ -101,19 +101,22 @@ fn backtracking_takes_few_round_trips() {
     }
     let mut net = TestNetwork::from_logs(&[&leader_log, &follower_log, &leader_log], |_| {});
     net.elect(0);
-    let rejected = net.events.len();
-    assert!(rejected > 0);
+    let event_count = net.events.len();
+    assert!(event_count > 0);
     net.delivered = 0;
     net.heartbeat(0);
-    assert_eq!(net.terms(1), net.terms(0));
-    let mut again = TestNetwork::from_logs(&[&leader_log, &follower_log, &leader_log], |_| {});
-    again.expire_election_timer(0);
+    assert_eq!(net.log_terms(1), net.log_terms(0));
+    let mut rerun = TestNetwork::from_logs(&[&leader_log, &follower_log, &leader_log], |_| {});
+    rerun.expire_election_timer(0);
     let mut rejections = 0;
-    while let Some((from, to, message)) = again.in_flight.pop_front() {
+    while let Some((from, to, message)) = rerun.in_flight.pop_front() {
         rejections += u32::from(matches!(message.body, Body::Rejected { .. }));
-        again.deliver_message(from, to, message);
+        rerun.deliver_message(from, to, message);
     }
-    assert!((1..=14).contains(&rejections), "{rejections} rejections for 300 entries across 6 terms");
+    assert!(
+        (1..=14).contains(&rejections),
+        "{rejections} rejections for 300 entries across 6 terms"
+    );
 }
 
 #[test]
@@ -131,13 +134,13 @@ fn tolerates_duplicate_and_delayed_messages() {
                 if net.in_flight.is_empty() {
                     break;
                 }
-                let at = rng.below(net.in_flight.len() as u64) as usize;
-                let Some(wire) = net.in_flight.remove(at) else { break };
+                let position = rng.below(net.in_flight.len() as u64) as usize;
+                let Some(envelope) = net.in_flight.remove(position) else { break };
                 if rng.bernoulli(300_000) {
-                    duplicates.push(wire.clone());
+                    duplicates.push(envelope.clone());
                 }
                 if rng.bernoulli(800_000) {
-                    net.deliver_message(wire.0, wire.1, wire.2);
+                    net.deliver_message(envelope.0, envelope.1, envelope.2);
                 }
             }
             if rng.bernoulli(100_000) {
@@ -153,7 +156,7 @@ fn tolerates_duplicate_and_delayed_messages() {
         }
         assert_eq!(net.leaders(), [0]);
         for node in 1..3 {
-            assert_eq!(net.commit(node), 31, "round {round}");
+            assert_eq!(net.commit_index(node), 31, "round {round}");
             assert_eq!(net.nodes[node as usize].applied, net.nodes[0].applied);
         }
     }
@@ -164,41 +167,49 @@ fn stale_append_does_not_truncate() {
     let mut net = TestNetwork::new(3);
     net.elect(0);
     net.propose(0, 1).expect("the leader should accept the request");
-    let old = net.between(0, 1)[0].clone();
+    let delayed_append = net.in_flight_between(0, 1)[0].clone();
     net.deliver_all();
     net.propose(0, 2).expect("the leader should accept the request");
     net.deliver_all();
-    let before = net.last(1);
-    net.deliver_message(0, 1, old);
-    assert_eq!((net.last(1), net.commit(1)), (before, 3));
+    let before = net.last_entry(1);
+    net.deliver_message(0, 1, delayed_append);
+    assert_eq!((net.last_entry(1), net.commit_index(1)), (before, 3));
 }
 
 #[test]
 fn follower_commit_is_bounded_and_monotonic() {
     let mut net = TestNetwork::from_logs(&[&[1, 1, 1], &[1, 1, 1], &[1]], |_| {});
     // The rest of node 0's log may not be the leader's.
-    let body =
-        Body::Append { prev: entry_id(1, 1), entries: Rc::new([]), commit: Index(3), acked: false };
+    let body = Body::Append {
+        prev: entry_id(1, 1),
+        entries: Rc::new([]),
+        commit: Index(3),
+        prev_acked: false,
+    };
     net.inject(1, 0, 1, body);
-    assert_eq!(net.commit(0), 1);
+    assert_eq!(net.commit_index(0), 1);
     let body = Body::Append {
         prev: entry_id(1, 1),
         entries: entries(&[1]),
         commit: Index(3),
-        acked: false,
+        prev_acked: false,
     };
     net.inject(1, 0, 1, body);
-    assert_eq!(net.commit(0), 2);
+    assert_eq!(net.commit_index(0), 2);
     net.inject(1, 0, 1, Body::Heartbeat { commit: entry_id(1, 1), round: 0, timestamp: net.now });
-    assert_eq!((net.commit(0), net.node(0).safe_time()), (2, Some(net.now)));
+    assert_eq!((net.commit_index(0), net.node(0).safe_time()), (2, Some(net.now)));
     // The heartbeat names an acknowledged entry that the follower's disk has lost.
     net.inject(1, 2, 1, Body::Heartbeat { commit: entry_id(9, 1), round: 0, timestamp: net.now });
-    assert_eq!((net.commit(2), net.node(2).safe_time()), (0, None));
+    assert_eq!((net.commit_index(2), net.node(2).safe_time()), (0, None));
     let mut net = TestNetwork::from_logs(&[&[1, 1], &[1, 2], &[1, 2]], |_| {});
     net.inject(1, 0, 2, Body::Heartbeat { commit: entry_id(2, 2), round: 0, timestamp: net.now });
-    assert_eq!((net.commit(0), net.node(0).safe_time()), (0, None), "the follower has a conflicting entry at that index");
+    assert_eq!(
+        (net.commit_index(0), net.node(0).safe_time()),
+        (0, None),
+        "the follower has a conflicting entry at that index"
+    );
     net.inject(1, 0, 2, Body::Heartbeat { commit: entry_id(1, 1), round: 0, timestamp: net.now });
-    assert_eq!((net.commit(0), net.node(0).safe_time()), (1, Some(net.now)));
+    assert_eq!((net.commit_index(0), net.node(0).safe_time()), (1, Some(net.now)));
 }
 
 /// If a quorum loses synced writes, a node whose committed entries conflict with the leader's
@@ -211,15 +222,15 @@ fn committed_entries_are_never_truncated() {
         prev: entry_id(after, 1),
         entries: entries(&[2]),
         commit: Index(0),
-        acked: false,
+        prev_acked: false,
     };
     let has_conflict = |net: &TestNetwork| {
         net.events.contains(&(0, RaftEvent::CommitConflict { after: Index(1) }))
     };
     net.inject(1, 0, 2, append(2));
-    assert_eq!((net.terms(0), has_conflict(&net)), (alloc::vec![1, 1, 2], false));
+    assert_eq!((net.log_terms(0), has_conflict(&net)), (alloc::vec![1, 1, 2], false));
     net.inject(1, 0, 2, append(1));
-    assert_eq!((net.terms(0), has_conflict(&net)), (alloc::vec![1, 1, 2], true));
+    assert_eq!((net.log_terms(0), has_conflict(&net)), (alloc::vec![1, 1, 2], true));
     assert_eq!(net.nodes[0].durable.log, *net.node(0).log());
 }
 
@@ -230,9 +241,13 @@ fn late_ack_receives_commit_index() {
     net.propose(0, 1).expect("the leader should accept the request");
     net.deliver(0, 1);
     net.deliver(1, 0);
-    assert_eq!(net.commit(0), 2);
+    assert_eq!(net.commit_index(0), 2);
     net.deliver_all();
-    assert_eq!((net.commit(1), net.commit(2)), (2, 2), "followers should commit without waiting for a heartbeat");
+    assert_eq!(
+        (net.commit_index(1), net.commit_index(2)),
+        (2, 2),
+        "followers should commit without waiting for a heartbeat"
+    );
 }
 
 #[test]
@@ -250,16 +265,16 @@ fn restart_restores_persistent_state() {
     net.deliver_all();
     let before: Vec<_> = (0..3)
         .map(|node| {
-            let n = net.node(node);
-            (n.term(), n.vote(), n.log().clone(), n.members().clone())
+            let raft = net.node(node);
+            (raft.term(), raft.vote(), raft.log().clone(), raft.members().clone())
         })
         .collect();
     for node in 0..3 {
         net.restart(node);
-        let n = net.node(node);
-        let after = (n.term(), n.vote(), n.log().clone(), n.members().clone());
+        let raft = net.node(node);
+        let after = (raft.term(), raft.vote(), raft.log().clone(), raft.members().clone());
         assert_eq!(after, before[node as usize]);
-        assert_eq!(n.commit(), Index(7), "entries covered by the snapshot are committed");
+        assert_eq!(raft.commit(), Index(7), "entries covered by the snapshot are committed");
     }
     net.elect(1);
     net.heartbeat(1);
@@ -282,10 +297,10 @@ fn unsynced_entries_are_resent() {
     net.crash(1);
     net.nodes[1].unstall_disk();
     net.start(1);
-    assert!(net.last(1).index < net.last(0).index);
+    assert!(net.last_entry(1).index < net.last_entry(0).index);
     net.heartbeat(0);
     net.heartbeat(0);
-    assert_eq!(net.last(1), net.last(0));
+    assert_eq!(net.last_entry(1), net.last_entry(0));
     assert_eq!(net.nodes[1].applied, net.nodes[0].applied);
 }
 
@@ -304,7 +319,11 @@ fn uncommitted_bytes_are_bounded() {
     net.heal();
     net.heartbeat(0);
     net.heartbeat(0);
-    assert_eq!(net.propose(0, 7).map(|it| it.index), Ok(Index(8)), "committing should free capacity");
+    assert_eq!(
+        net.propose(0, 7).map(|it| it.index),
+        Ok(Index(8)),
+        "committing should free capacity"
+    );
     // An oversized entry is accepted if nothing else is uncommitted.
     let mut net = TestNetwork::with_config(3, |config| config.max_uncommitted_bytes = 1);
     net.elect(0);
@@ -322,7 +341,7 @@ fn follower_returns_leader_hint() {
     assert_eq!(net.propose(1, 1), Err(RaftError::NotLeader(None)));
     net.elect(0);
     assert_eq!(net.propose(1, 1), Err(RaftError::NotLeader(Some(NodeId(0)))));
-    assert_eq!(net.last(1), entry_id(1, 1));
+    assert_eq!(net.last_entry(1), entry_id(1, 1));
 }
 
 #[test]
@@ -335,12 +354,16 @@ fn overwritten_write_is_not_acked_in_new_term() {
         prev: entry_id(1, 1),
         entries: entries(&[term]),
         commit: Index(0),
-        acked: false,
+        prev_acked: false,
     };
     net.inject(0, 1, 1, append(1));
     net.inject(2, 1, 2, append(2));
     net.inject(0, 1, 3, append(1));
-    assert_eq!(net.last(1), entry_id(2, 1), "the in-memory log should reflect the last append");
+    assert_eq!(
+        net.last_entry(1),
+        entry_id(2, 1),
+        "the in-memory log should reflect the last append"
+    );
     net.drop_all();
     for _ in 0..2 {
         net.complete_write(1);
@@ -350,7 +373,7 @@ fn overwritten_write_is_not_acked_in_new_term() {
         }
     }
     net.resume_writes(1);
-    let last = net.take(1, 0).expect("the last append should be acknowledged");
+    let last = net.take_message(1, 0).expect("the last append should be acknowledged");
     assert_eq!((last.term, last.body), (Term(3), Body::Appended { upto: Index(2) }));
     assert_eq!(net.nodes[1].durable.log.last(), entry_id(2, 1));
 }
@@ -360,31 +383,42 @@ fn ack_waits_for_writes_without_issuing_any() {
     let mut net = TestNetwork::new(3);
     net.elect(0);
     net.stall_writes(1);
-    let append = |prev: u64, new: &[u32]| Body::Append {
+    let append = |prev: u64, terms: &[u32]| Body::Append {
         prev: entry_id(prev, 1),
-        entries: entries(new),
+        entries: entries(terms),
         commit: Index(0),
-        acked: false,
+        prev_acked: false,
     };
-    let acked = |net: &mut TestNetwork| net.take(1, 0).map(|sent| sent.body);
+    let take_ack = |net: &mut TestNetwork| net.take_message(1, 0).map(|sent| sent.body);
     net.inject(0, 1, 1, append(1, &[1]));
     net.inject(0, 1, 1, append(2, &[1]));
-    assert_eq!((net.writes(1), acked(&mut net)), (2, None));
+    assert_eq!((net.pending_write_count(1), take_ack(&mut net)), (2, None));
     // A durable prefix is acknowledged immediately.
     net.inject(0, 1, 1, append(1, &[]));
-    assert_eq!(acked(&mut net), Some(Body::Appended { upto: Index(1) }));
+    assert_eq!(take_ack(&mut net), Some(Body::Appended { upto: Index(1) }));
     // A duplicate append and a probe both depend on in-flight writes.
     net.inject(0, 1, 1, append(1, &[1]));
     net.inject(0, 1, 1, append(3, &[]));
-    assert_eq!((net.writes(1), acked(&mut net)), (2, None), "no empty write should be issued");
+    assert_eq!(
+        (net.pending_write_count(1), take_ack(&mut net)),
+        (2, None),
+        "no empty write should be issued"
+    );
     net.complete_write(1);
-    assert_eq!(acked(&mut net), Some(Body::Appended { upto: Index(2) }), "the first write should be acknowledged");
-    assert_eq!(acked(&mut net), None);
+    assert_eq!(
+        take_ack(&mut net),
+        Some(Body::Appended { upto: Index(2) }),
+        "the first write should be acknowledged"
+    );
+    assert_eq!(take_ack(&mut net), None);
     net.complete_write(1);
-    let rest = [3, 2, 3].map(|upto| Some(Body::Appended { upto: Index(upto) }));
-    assert_eq!([(); 3].map(|()| acked(&mut net)), rest);
+    let remaining_acks = [3, 2, 3].map(|upto| Some(Body::Appended { upto: Index(upto) }));
+    assert_eq!([(); 3].map(|()| take_ack(&mut net)), remaining_acks);
     net.inject(0, 1, 1, append(3, &[]));
-    assert_eq!((net.writes(1), acked(&mut net)), (0, Some(Body::Appended { upto: Index(3) })));
+    assert_eq!(
+        (net.pending_write_count(1), take_ack(&mut net)),
+        (0, Some(Body::Appended { upto: Index(3) }))
+    );
     // Only acknowledgements at or after the modified index wait.
     net.inject(
         2,
@@ -394,7 +428,7 @@ fn ack_waits_for_writes_without_issuing_any() {
             prev: entry_id(2, 1),
             entries: entries(&[2]),
             commit: Index(0),
-            acked: false,
+            prev_acked: false,
         },
     );
     net.drop_all();
@@ -408,7 +442,7 @@ fn ack_waits_for_writes_without_issuing_any() {
             prev: entry_id(2, 1),
             entries: entries(&[2, 2]),
             commit: Index(0),
-            acked: false,
+            prev_acked: false,
         },
     );
     net.inject(
@@ -419,12 +453,12 @@ fn ack_waits_for_writes_without_issuing_any() {
             prev: entry_id(3, 2),
             entries: entries(&[]),
             commit: Index(0),
-            acked: false,
+            prev_acked: false,
         },
     );
-    let sent = net.take(1, 2).map(|sent| sent.body);
+    let sent = net.take_message(1, 2).map(|sent| sent.body);
     assert_eq!(sent, Some(Body::Appended { upto: Index(3) }));
-    assert_eq!(net.take(1, 2).map(|sent| sent.body), None);
+    assert_eq!(net.take_message(1, 2).map(|sent| sent.body), None);
 }
 
 #[test]
@@ -443,54 +477,59 @@ fn reelected_leader_ignores_truncated_writes() {
             prev: entry_id(1, 1),
             entries: entries(&[2]),
             commit: Index(1),
-            acked: false,
+            prev_acked: false,
         },
     );
     net.drop_all();
     net.advance_time(Duration::seconds(1));
     net.step(0, Node::campaign);
-    net.inject(1, 0, 3, Body::Vote { pre: true, granted: true });
+    net.inject(1, 0, 3, Body::Vote { pre_vote: true, granted: true });
     net.complete_write(0);
     net.complete_write(0);
     assert_eq!(net.role(0), Role::Candidate);
     net.resume_writes(0);
-    net.inject(1, 0, 3, Body::Vote { pre: false, granted: true });
+    net.inject(1, 0, 3, Body::Vote { pre_vote: false, granted: true });
     assert_eq!(net.role(0), Role::Leader);
-    assert_eq!(net.terms(0), [1, 2, 3]);
-    assert_eq!(net.commit(0), 1, "no follower has acknowledged an entry of this term");
+    assert_eq!(net.log_terms(0), [1, 2, 3]);
+    assert_eq!(net.commit_index(0), 1, "no follower has acknowledged an entry of this term");
 }
 
 #[test]
-fn an_entry_goes_to_each_node_once_and_costs_few_messages() {
+fn replication_sends_each_entry_once_per_follower() {
     let mut net = TestNetwork::new(3);
     net.elect(0);
     net.heartbeat(0);
     for number in 0..10 {
         net.delivered = 0;
         net.propose(0, number).expect("the leader should accept the request");
-        let bytes: u64 = net.in_flight.iter().map(|wire| wire.2.bytes()).sum();
-        assert_eq!(bytes, 2 * (32 + 16 + 4), "one message header, entry header and command per follower");
+        let bytes: u64 = net.in_flight.iter().map(|envelope| envelope.2.bytes()).sum();
+        assert_eq!(
+            bytes,
+            2 * (32 + 16 + 4),
+            "one message header, entry header and command per follower"
+        );
         net.deliver_all();
         assert_eq!(net.delivered, 6, "two appends, two acks and two commit notifications");
     }
     // A batch takes as many messages as a single entry.
     net.delivered = 0;
-    net.step(0, |node, ctx| node.propose((0..64).collect(), ctx)).expect("the leader should accept the request");
+    net.step(0, |node, ctx| node.propose((0..64).collect(), ctx))
+        .expect("the leader should accept the request");
     net.deliver_all();
     assert_eq!(net.delivered, 6);
 }
 
 #[test]
-fn a_minority_commits_nothing_and_yields() {
+fn minority_leader_commits_nothing_and_steps_down() {
     let mut net = TestNetwork::new(5);
     net.elect(0);
     net.partition(&[0, 1], &[2, 3, 4]);
-    let commit = net.commit(0);
+    let commit = net.commit_index(0);
     for number in 0..5 {
         net.propose(0, number).expect("the leader should accept the request");
         net.deliver_all();
     }
-    assert_eq!(net.commit(0), commit);
+    assert_eq!(net.commit_index(0), commit);
     net.elect(2);
     net.propose(2, 77).expect("the leader should accept the request");
     net.deliver_all();
@@ -500,13 +539,13 @@ fn a_minority_commits_nothing_and_yields() {
     assert_eq!(net.leaders(), [2]);
     for node in 0..5 {
         assert_eq!(net.nodes[node].applied, [77]);
-        assert_eq!(net.terms(node as u32), [1, 2, 2]);
+        assert_eq!(net.log_terms(node as u32), [1, 2, 2]);
     }
 }
 
 #[test]
 fn log_handles_boundary_indexes() {
-    let mut log = Log::<Numbers>::default();
+    let mut log = Log::<TestPayload>::default();
     log.append(&entries(&[1, 1, 2, 2, 5]));
     assert_eq!(log.last(), entry_id(5, 5));
     for (index, term) in [(0, Some(0)), (1, Some(1)), (3, Some(2)), (5, Some(5)), (6, None)] {
@@ -534,7 +573,7 @@ fn log_handles_boundary_indexes() {
 
 #[test]
 fn append_write_requires_matching_prev() {
-    let mut durable = crate::Durable::<Numbers>::default();
+    let mut durable = crate::Durable::<TestPayload>::default();
     let write = |prev: crate::EntryId, terms: &[u32]| Write::Append {
         hard_state: None,
         prev,
@@ -563,6 +602,8 @@ fn truncation_reverts_membership() {
     net.heartbeat(1);
     assert_eq!(net.node(0).members().voters.len(), 3);
     assert!(
-        net.events.iter().any(|note| matches!(note, (0, RaftEvent::Truncated { after: Index(1) })))
+        net.events
+            .iter()
+            .any(|event| matches!(event, (0, RaftEvent::Truncated { after: Index(1) })))
     );
 }

@@ -7,7 +7,7 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::{Duration, NodeId};
 
-fn change(
+fn reconfigure(
     net: &mut TestNetwork,
     node: u32,
     voters: &[u32],
@@ -19,8 +19,8 @@ fn change(
 
 fn add_node(net: &mut TestNetwork) -> u32 {
     let config = Config { members: Rc::default(), ..Config::default() };
-    let name = net.nodes.len() as u64;
-    let node = net.add(name, config, Durable::default());
+    let rng_stream = net.nodes.len() as u64;
+    let node = net.add(rng_stream, config, Durable::default());
     net.start(node);
     node
 }
@@ -36,20 +36,28 @@ fn changes_are_serial_and_need_commit_in_term() {
         }
     }
     assert_eq!(net.role(0), Role::Leader);
-    assert_eq!(change(&mut net, 0, &[0, 1], &[]), Err(RaftError::Busy), "the leader has not yet committed in its term");
+    assert_eq!(
+        reconfigure(&mut net, 0, &[0, 1], &[]),
+        Err(RaftError::Busy),
+        "the leader has not yet committed in its term"
+    );
     net.deliver_all();
-    assert!(change(&mut net, 0, &[0, 1, 2], &[3]).is_ok());
-    assert_eq!(change(&mut net, 0, &[0, 1], &[]), Err(RaftError::Busy), "another change is pending");
+    assert!(reconfigure(&mut net, 0, &[0, 1, 2], &[3]).is_ok());
+    assert_eq!(
+        reconfigure(&mut net, 0, &[0, 1], &[]),
+        Err(RaftError::Busy),
+        "another change is pending"
+    );
     net.deliver_all();
-    assert!(change(&mut net, 0, &[0, 1], &[]).is_ok());
-    assert!(matches!(change(&mut net, 1, &[0], &[]), Err(RaftError::NotLeader(_))));
+    assert!(reconfigure(&mut net, 0, &[0, 1], &[]).is_ok());
+    assert!(matches!(reconfigure(&mut net, 1, &[0], &[]), Err(RaftError::NotLeader(_))));
 }
 
 #[test]
 fn new_leader_inherits_pending_change() {
     let mut net = TestNetwork::new(3);
     net.elect(0);
-    change(&mut net, 0, &[0, 1, 2], &[3]).expect("the leader should accept the request");
+    reconfigure(&mut net, 0, &[0, 1, 2], &[3]).expect("the leader should accept the request");
     net.deliver(0, 1);
     net.crash(0);
     net.drop_all();
@@ -59,35 +67,34 @@ fn new_leader_inherits_pending_change() {
     net.deliver(1, 2);
     net.deliver(2, 1);
     assert_eq!((net.role(1), net.node(1).members().learners.len()), (Role::Leader, 1));
-    assert_eq!(change(&mut net, 1, &[1, 2], &[]), Err(RaftError::Busy));
+    assert_eq!(reconfigure(&mut net, 1, &[1, 2], &[]), Err(RaftError::Busy));
 }
 
 #[test]
 fn last_voter_cannot_be_removed() {
     let mut net = TestNetwork::new(3);
     net.elect(0);
-    let refused = change(&mut net, 0, &[], &[0, 1, 2]);
-    assert_eq!(refused, Err(RaftError::Members(MembershipError::NoVoters)));
+    let result = reconfigure(&mut net, 0, &[], &[0, 1, 2]);
+    assert_eq!(result, Err(RaftError::Members(MembershipError::NoVoters)));
     assert_eq!(net.node(0).members().voters.len(), 3);
 }
 
 #[test]
 fn simple_changes_add_and_remove_voter() {
     let mut net = TestNetwork::new(3);
-    let four = add_node(&mut net);
+    let new_node = add_node(&mut net);
     net.elect(0);
     net.propose(0, 1).expect("the leader should accept the request");
     net.deliver_all();
-    change(&mut net, 0, &[0, 1, 2, four], &[]).expect("the leader should accept the request");
+    reconfigure(&mut net, 0, &[0, 1, 2, new_node], &[])
+        .expect("the leader should accept the request");
     net.deliver_all();
     net.heartbeat(0);
     assert_eq!(net.nodes[3].applied, [1]);
-    assert!(
-        !net.events.iter().any(
-            |(_, note)| matches!(note, RaftEvent::Members { members, .. } if members.is_joint())
-        )
-    );
-    change(&mut net, 0, &[0, 1, 2], &[]).expect("the leader should accept the request");
+    assert!(!net.events.iter().any(
+        |(_, event)| matches!(event, RaftEvent::Members { members, .. } if members.is_joint())
+    ));
+    reconfigure(&mut net, 0, &[0, 1, 2], &[]).expect("the leader should accept the request");
     net.deliver_all();
     assert_eq!(net.node(0).members().voters, ids(&[0, 1, 2]));
     net.propose(0, 2).expect("the leader should accept the request");
@@ -96,56 +103,63 @@ fn simple_changes_add_and_remove_voter() {
 }
 
 #[test]
-fn a_smaller_quorum_commits_what_waited_for_the_larger() {
+fn shrinking_quorum_commits_pending_entries() {
     let mut net = TestNetwork::new(2);
     net.elect(0);
     net.isolate(1);
-    change(&mut net, 0, &[0], &[]).expect("the leader should accept the request");
+    reconfigure(&mut net, 0, &[0], &[]).expect("the leader should accept the request");
     net.deliver_all();
-    assert_eq!(net.commit(0), 2, "the leader alone is a quorum of the new membership");
+    assert_eq!(net.commit_index(0), 2, "the leader alone is a quorum of the new membership");
     net.propose(0, 8).expect("the leader should accept the request");
-    assert_eq!(net.commit(0), 3);
+    assert_eq!(net.commit_index(0), 3);
 }
 
 #[test]
-fn a_leader_that_removes_itself_leads_until_that_is_committed() {
+fn removed_leader_steps_down_after_removal_commits() {
     let mut net = TestNetwork::new(3);
     net.elect(0);
-    change(&mut net, 0, &[1, 2], &[]).expect("the leader should accept the request");
+    reconfigure(&mut net, 0, &[1, 2], &[]).expect("the leader should accept the request");
     assert_eq!(net.role(0), Role::Leader);
     net.deliver(0, 1);
     net.deliver(1, 0);
-    assert_eq!((net.role(0), net.commit(0)), (Role::Leader, 1), "the removed leader must not count itself");
+    assert_eq!(
+        (net.role(0), net.commit_index(0)),
+        (Role::Leader, 1),
+        "the removed leader must not count itself"
+    );
     net.deliver_all();
     assert_eq!(net.role(0), Role::Follower);
     net.elect(1);
-    assert_eq!(net.commit(1), 3);
+    assert_eq!(net.commit_index(1), 3);
 }
 
 #[test]
 fn joint_change_auto_leaves_and_replaces_leader() {
     let mut net = TestNetwork::new(3);
-    let new = [add_node(&mut net), add_node(&mut net), add_node(&mut net)];
+    let new_nodes = [add_node(&mut net), add_node(&mut net), add_node(&mut net)];
     net.elect(0);
     net.propose(0, 1).expect("the leader should accept the request");
     net.deliver_all();
-    change(&mut net, 0, &new, &[]).expect("the leader should accept the request");
+    reconfigure(&mut net, 0, &new_nodes, &[]).expect("the leader should accept the request");
     let members = net.node(0).members().clone();
-    assert_eq!((members.voters.clone(), members.learners.clone()), (ids(&[0, 1, 2]), ids(&new)));
+    assert_eq!(
+        (members.voters.clone(), members.learners.clone()),
+        (ids(&[0, 1, 2]), ids(&new_nodes))
+    );
     assert!(!members.is_joint(), "new voters should first catch up as learners");
     net.deliver_all();
-    let joint = |(node, note): &(u32, _)| matches!(note, RaftEvent::Members { members, .. } if *node == 0 && members.is_joint());
-    assert!(net.events.iter().any(joint));
+    let enters_joint = |(node, event): &(u32, _)| matches!(event, RaftEvent::Members { members, .. } if *node == 0 && members.is_joint());
+    assert!(net.events.iter().any(enters_joint));
     assert_eq!(net.role(0), Role::Follower, "the removed leader should step down");
-    net.elect(new[0]);
-    net.propose(new[0], 2).expect("the leader should accept the request");
+    net.elect(new_nodes[0]);
+    net.propose(new_nodes[0], 2).expect("the leader should accept the request");
     net.deliver_all();
-    net.heartbeat(new[0]);
-    for node in new {
+    net.heartbeat(new_nodes[0]);
+    for node in new_nodes {
         assert!(!net.node(node).members().is_joint());
-        assert_eq!(net.node(node).members().voters, ids(&new));
+        assert_eq!(net.node(node).members().voters, ids(&new_nodes));
     }
-    assert_eq!(net.nodes[new[2] as usize].applied, [1, 2]);
+    assert_eq!(net.nodes[new_nodes[2] as usize].applied, [1, 2]);
 }
 
 #[test]
@@ -161,24 +175,24 @@ fn joint_change_waits_for_explicit_leave() {
         .expect("the leader should accept the request");
     // Node 3 is not running yet, so the incoming voters have no majority.
     net.deliver_all();
-    let four = add_node(&mut net);
+    let new_node = add_node(&mut net);
     let leave = |net: &mut TestNetwork| net.step(0, Node::leave_joint);
     assert_eq!(leave(&mut net), Err(RaftError::Busy), "the joint membership is not yet committed");
     net.heartbeat(0);
     net.heartbeat(0);
-    assert!(net.node(0).members().is_joint() && net.commit(0) == net.last(0).index.0);
+    assert!(net.node(0).members().is_joint() && net.commit_index(0) == net.last_entry(0).index.0);
     assert!(leave(&mut net).is_ok());
     net.deliver_all();
-    assert_eq!(net.node(four).members().voters, ids(&[0, 3]));
+    assert_eq!(net.node(new_node).members().voters, ids(&[0, 3]));
     assert_eq!(leave(&mut net), Err(RaftError::Members(MembershipError::NotJoint)));
 }
 
 #[test]
-fn both_halves_must_agree_on_entries_votes_and_reads() {
+fn joint_commits_elections_and_reads_need_both_majorities() {
     let mut net = TestNetwork::new(3);
-    let new = [add_node(&mut net), add_node(&mut net), add_node(&mut net)];
+    let new_nodes = [add_node(&mut net), add_node(&mut net), add_node(&mut net)];
     net.elect(0);
-    let changes: Vec<MembershipChange> = new
+    let changes: Vec<MembershipChange> = new_nodes
         .iter()
         .map(|node| MembershipChange::Voter(NodeId(*node)))
         .chain([1, 2].map(|node| MembershipChange::Remove(NodeId(node))))
@@ -188,26 +202,28 @@ fn both_halves_must_agree_on_entries_votes_and_reads() {
     for _ in 0..3 {
         net.heartbeat(0);
     }
-    assert_eq!(net.commit(0), 2);
-    for (silent, agreed) in [(&[1, 2][..], false), (&[3, 4, 5][..], false), (&[2, 5][..], true)] {
-        let others: Vec<u32> = (0..6).filter(|node| !silent.contains(node)).collect();
-        net.partition(&others, silent);
-        let commit = net.commit(0);
+    assert_eq!(net.commit_index(0), 2);
+    for (unreachable, has_quorum) in
+        [(&[1, 2][..], false), (&[3, 4, 5][..], false), (&[2, 5][..], true)]
+    {
+        let others: Vec<u32> = (0..6).filter(|node| !unreachable.contains(node)).collect();
+        net.partition(&others, unreachable);
+        let commit = net.commit_index(0);
         let reads = net.nodes[0].reads.len();
         net.propose(0, 1).expect("the leader should accept the request");
         net.deliver_all();
         net.read(0, 7, false);
         net.deliver_all();
-        assert_eq!(net.commit(0) > commit, agreed, "{silent:?}");
-        assert_eq!(net.nodes[0].reads.len() > reads, agreed, "{silent:?}");
+        assert_eq!(net.commit_index(0) > commit, has_quorum, "{unreachable:?}");
+        assert_eq!(net.nodes[0].reads.len() > reads, has_quorum, "{unreachable:?}");
         net.fire_timer(0, Timer::CheckQuorum);
         net.fire_timer(0, Timer::CheckQuorum);
         assert!(net.role(0) == Role::Follower, "no peer responded between the two quorum checks");
         net.expire_election_timer(0);
         net.deliver_all();
-        assert_eq!(net.role(0) == Role::Leader, agreed, "{silent:?}");
+        assert_eq!(net.role(0) == Role::Leader, has_quorum, "{unreachable:?}");
         net.heal();
-        if !agreed {
+        if !has_quorum {
             net.elect(0);
         }
         for _ in 0..3 {
@@ -217,7 +233,7 @@ fn both_halves_must_agree_on_entries_votes_and_reads() {
 }
 
 #[test]
-fn a_demoted_voter_waits_for_the_end_of_the_change() {
+fn demoted_voter_becomes_learner_after_leaving_joint() {
     let mut net = TestNetwork::new(3);
     net.elect(0);
     let changes = [MembershipChange::Learner(NodeId(2)), MembershipChange::Voter(NodeId(3))];
@@ -244,46 +260,56 @@ fn learner_replicates_without_counting_until_promoted() {
         net.deliver_all();
     }
     net.compact(0);
-    let four = add_node(&mut net);
-    change(&mut net, 0, &[0, 1, 2], &[four]).expect("the leader should accept the request");
+    let new_node = add_node(&mut net);
+    reconfigure(&mut net, 0, &[0, 1, 2], &[new_node])
+        .expect("the leader should accept the request");
     net.deliver_all();
     net.heartbeat(0);
-    assert_eq!(net.nodes[3].applied, [0, 1, 2, 3, 4], "the learner should catch up from a snapshot");
-    net.partition(&[1, 2], &[0, four]);
+    assert_eq!(
+        net.nodes[3].applied,
+        [0, 1, 2, 3, 4],
+        "the learner should catch up from a snapshot"
+    );
+    net.partition(&[1, 2], &[0, new_node]);
     net.propose(0, 9).expect("the leader should accept the request");
     net.deliver_all();
-    assert_eq!(net.last(four), net.last(0));
-    assert!(net.commit(0) < net.last(0).index.0, "one voter and a learner are not a quorum");
+    assert_eq!(net.last_entry(new_node), net.last_entry(0));
+    assert!(
+        net.commit_index(0) < net.last_entry(0).index.0,
+        "one voter and a learner are not a quorum"
+    );
     net.heal();
     net.heartbeat(0);
-    change(&mut net, 0, &[0, 1, 2, four], &[]).expect("the leader should accept the request");
+    reconfigure(&mut net, 0, &[0, 1, 2, new_node], &[])
+        .expect("the leader should accept the request");
     net.deliver_all();
     net.heartbeat(0);
-    assert!(net.node(four).is_promotable());
-    net.elect(four);
+    assert!(net.node(new_node).is_promotable());
+    net.elect(new_node);
 }
 
 #[test]
-fn a_learner_votes_when_it_is_asked() {
+fn learner_grants_vote_requests() {
     // The learner has not yet received its promotion, but the election needs its vote.
     let mut net = TestNetwork::new(2);
     net.elect(0);
-    change(&mut net, 0, &[0, 1], &[2]).expect("the leader should accept the request");
-    let three = add_node(&mut net);
+    reconfigure(&mut net, 0, &[0, 1], &[2]).expect("the leader should accept the request");
+    let learner = add_node(&mut net);
     net.deliver_all();
     net.heartbeat(0);
-    assert_eq!(net.node(three).members().learners, ids(&[2]));
-    net.partition(&[0], &[three]);
+    assert_eq!(net.node(learner).members().learners, ids(&[2]));
+    net.partition(&[0], &[learner]);
     let promote = [MembershipChange::Voter(NodeId(2))];
-    net.step(0, |node, ctx| node.propose_membership_change(&promote, true, ctx)).expect("the leader should accept the request");
+    net.step(0, |node, ctx| node.propose_membership_change(&promote, true, ctx))
+        .expect("the leader should accept the request");
     net.deliver_all();
     net.heartbeat(0);
-    assert_eq!(net.commit(1), 3, "two of the three voters should commit the promotion");
+    assert_eq!(net.commit_index(1), 3, "two of the three voters should commit the promotion");
     net.crash(0);
     net.heal();
     net.elect(1);
     assert!(
-        net.events.iter().any(|note| matches!(note, (2, RaftEvent::Voted { to: NodeId(1), .. })))
+        net.events.iter().any(|event| matches!(event, (2, RaftEvent::Voted { to: NodeId(1), .. })))
     );
 }
 
@@ -300,14 +326,14 @@ fn non_member_replies_are_ignored() {
             non_member,
             0,
             1,
-            Body::Rejected { prev: Index(2), hint: crate::EntryId::default(), acked: false },
+            Body::Rejected { prev: Index(2), hint: crate::EntryId::default(), prev_acked: false },
         );
     }
-    assert_eq!(net.commit(0), 1);
+    assert_eq!(net.commit_index(0), 1);
     net.expire_election_timer(1);
     net.drop_all();
     for non_member in [7, 8] {
-        net.inject(non_member, 1, 2, Body::Vote { pre: true, granted: true });
+        net.inject(non_member, 1, 2, Body::Vote { pre_vote: true, granted: true });
     }
     assert_eq!(net.role(1), Role::PreCandidate);
 }
@@ -316,28 +342,36 @@ fn non_member_replies_are_ignored() {
 #[test]
 fn new_voters_are_promoted_after_catch_up() {
     let mut net = TestNetwork::new(3);
-    let new = [add_node(&mut net), add_node(&mut net)];
-    for node in new {
+    let new_nodes = [add_node(&mut net), add_node(&mut net)];
+    for node in new_nodes {
         net.crash(node);
     }
     net.elect(0);
-    change(&mut net, 0, &[0, new[0], new[1]], &[]).expect("the leader should accept the request");
-    assert_eq!(change(&mut net, 0, &[0, 1, 2], &[]), Err(RaftError::Busy), "another change is pending");
+    reconfigure(&mut net, 0, &[0, new_nodes[0], new_nodes[1]], &[])
+        .expect("the leader should accept the request");
+    assert_eq!(
+        reconfigure(&mut net, 0, &[0, 1, 2], &[]),
+        Err(RaftError::Busy),
+        "another change is pending"
+    );
     for number in 0..5 {
         net.advance_time(Duration::millis(30));
         net.propose(0, number).expect("the leader should accept the request");
         net.deliver_all();
         net.heartbeat(0);
     }
-    assert_eq!((net.commit(0), net.nodes[1].applied.len()), (net.last(0).index.0, 5));
-    let (members, since) = (net.node(0).members().clone(), net.node(0).membership_index());
-    assert_eq!((members.voters.clone(), members.learners.clone()), (ids(&[0, 1, 2]), ids(&new)));
+    assert_eq!((net.commit_index(0), net.nodes[1].applied.len()), (net.last_entry(0).index.0, 5));
+    let (members, change_index) = (net.node(0).members().clone(), net.node(0).membership_index());
+    assert_eq!(
+        (members.voters.clone(), members.learners.clone()),
+        (ids(&[0, 1, 2]), ids(&new_nodes))
+    );
     // Repeating the request is a no-op.
-    assert_eq!(change(&mut net, 0, &[0, new[0], new[1]], &[]), Ok(since));
+    assert_eq!(reconfigure(&mut net, 0, &[0, new_nodes[0], new_nodes[1]], &[]), Ok(change_index));
     // Both start, one with a blank disk, and the leader changes.
-    net.start(new[0]);
-    net.nodes[new[1] as usize].durable = Durable::blank();
-    net.start(new[1]);
+    net.start(new_nodes[0]);
+    net.nodes[new_nodes[1] as usize].durable = Durable::blank();
+    net.start(new_nodes[1]);
     net.crash(0);
     net.elect(1);
     for _ in 0..8 {
@@ -345,10 +379,13 @@ fn new_voters_are_promoted_after_catch_up() {
         net.heartbeat(1);
     }
     assert_eq!(net.role(1), Role::Follower, "the removed leader should step down");
-    let members = net.node(new[0]).members().clone();
-    assert_eq!((members.voters.clone(), members.is_joint()), (ids(&[0, new[0], new[1]]), false));
+    let members = net.node(new_nodes[0]).members().clone();
+    assert_eq!(
+        (members.voters.clone(), members.is_joint()),
+        (ids(&[0, new_nodes[0], new_nodes[1]]), false)
+    );
     assert_eq!((members.target.clone(), members.learners.len()), (None, 0));
-    assert_eq!(members.replica_of(NodeId(new[1])), net.node(new[1]).replica());
+    assert_eq!(members.replica_of(NodeId(new_nodes[1])), net.node(new_nodes[1]).replica());
     assert_eq!(net.nodes[4].applied.len(), 5);
 }
 
@@ -357,7 +394,7 @@ fn catch_up_completes_under_load() {
     let lag = Duration::millis(100);
     for (timeout, caught_up) in [(Duration::millis(150), true), (Duration::millis(90), false)] {
         let mut progress =
-            crate::progress::Progress::<super::Numbers>::new(crate::ReplicaId::FIRST, Index(1));
+            crate::progress::Progress::<super::TestPayload>::new(crate::ReplicaId::FIRST, Index(1));
         let mut now = shardlab_base::Time(0);
         let mut last = 0;
         for _ in 0..50 {
@@ -371,6 +408,9 @@ fn catch_up_completes_under_load() {
         }
         let commit = Index(last - 5_000);
         assert_eq!(progress.is_caught_up(commit, now, timeout), caught_up, "{timeout:?}");
-        assert!(!progress.is_caught_up(commit, now + Duration::seconds(1), timeout), "an unresponsive follower is not caught up");
+        assert!(
+            !progress.is_caught_up(commit, now + Duration::seconds(1), timeout),
+            "an unresponsive follower is not caught up"
+        );
     }
 }

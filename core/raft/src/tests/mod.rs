@@ -2,24 +2,24 @@
 
 mod data_loss;
 mod election;
-mod flow;
+mod flow_control;
 mod log;
 mod members;
 pub(crate) mod net;
 mod pre_vote;
 mod read;
+mod simulation;
 mod snapshot;
 mod transfer;
-mod world;
 
 use super::entry::Payload;
 use alloc::vec::Vec;
 
 /// Test payload: commands are integers, and the state lists those applied.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Default)]
-pub(crate) struct Numbers;
+pub(crate) struct TestPayload;
 
-impl Payload for Numbers {
+impl Payload for TestPayload {
     type Command = u32;
     type State = Vec<u32>;
     fn command_bytes(_: &u32) -> u64 {

@@ -1,6 +1,6 @@
 //! A test harness with manual control over every message, timer and write.
 
-use super::Numbers;
+use super::TestPayload;
 use crate::{
     Body, Config, Durable, Entry, EntryData, EntryId, Index, Membership, Message, Node, RaftError,
     RaftEvent, ReplicaId, Role, Term, Timer, Write,
@@ -11,16 +11,16 @@ use alloc::vec::Vec;
 use shardlab_base::machine::{Context, Effect};
 use shardlab_base::{Duration, NodeId, Rng, Time};
 
-pub(crate) type TestMessage = Message<Numbers>;
-type TestEvent = RaftEvent<Numbers>;
-type NodeContext<'a> = Context<'a, Node<Numbers>>;
+pub(crate) type TestMessage = Message<TestPayload>;
+type TestEvent = RaftEvent<TestPayload>;
+type NodeContext<'a> = Context<'a, Node<TestPayload>>;
 
 /// An in-flight write (`None` for a fence) and the effects waiting for it.
-type PendingWrite = (Option<Write<Numbers>>, Vec<Effect<Node<Numbers>>>);
+type PendingWrite = (Option<Write<TestPayload>>, Vec<Effect<Node<TestPayload>>>);
 
 pub(crate) struct TestNode {
-    pub(crate) node: Option<Node<Numbers>>,
-    pub(crate) durable: Durable<Numbers>,
+    pub(crate) node: Option<Node<TestPayload>>,
+    pub(crate) durable: Durable<TestPayload>,
     pub(crate) applied: Vec<u32>,
     /// Completed reads: read id and read index.
     pub(crate) reads: Vec<(u64, Result<Index, RaftError>)>,
@@ -64,16 +64,16 @@ impl TestNetwork {
         Self::with_config(count, |_| {})
     }
 
-    pub(crate) fn with_config(count: u32, change: impl Fn(&mut Config)) -> Self {
+    pub(crate) fn with_config(count: u32, configure: impl Fn(&mut Config)) -> Self {
         let members = Rc::new(Membership::from_voters((0..count).map(NodeId)));
         Self::from_logs(&alloc::vec![&[][..]; count as usize], |config| {
             config.members = members.clone();
-            change(config);
+            configure(config);
         })
     }
 
     /// One voter per list of entry terms, each starting in its last entry's term.
-    pub(crate) fn from_logs(logs: &[&[u32]], change: impl Fn(&mut Config)) -> Self {
+    pub(crate) fn from_logs(logs: &[&[u32]], configure: impl Fn(&mut Config)) -> Self {
         let mut net = Self {
             now: Time(1_000_000),
             nodes: Vec::new(),
@@ -83,18 +83,18 @@ impl TestNetwork {
             delivered: 0,
             blocked_links: Vec::new(),
         };
-        for (number, terms) in logs.iter().enumerate() {
+        for (node, terms) in logs.iter().enumerate() {
             let members = Rc::new(Membership::from_voters((0..logs.len() as u32).map(NodeId)));
             let mut config = Config { members, ..Config::default() };
-            change(&mut config);
+            configure(&mut config);
             let mut durable = Durable::default();
-            let entry = |(at, term): (usize, &u32)| {
-                Entry::new(Term(*term), EntryData::Command(*term * 100 + at as u32))
+            let entry = |(position, term): (usize, &u32)| {
+                Entry::new(Term(*term), EntryData::Command(*term * 100 + position as u32))
             };
             let entries: Vec<_> = terms.iter().enumerate().map(entry).collect();
             durable.log.append(&entries.into());
             durable.hard_state.term = Term(terms.last().copied().unwrap_or(0));
-            net.add(number as u64, config, durable);
+            net.add(node as u64, config, durable);
         }
         for node in 0..net.nodes.len() as u32 {
             net.start(node);
@@ -103,25 +103,30 @@ impl TestNetwork {
     }
 
     /// Adds a node without starting it.
-    pub(crate) fn add(&mut self, name: u64, config: Config, durable: Durable<Numbers>) -> u32 {
+    pub(crate) fn add(
+        &mut self,
+        rng_stream: u64,
+        config: Config,
+        durable: Durable<TestPayload>,
+    ) -> u32 {
         self.nodes.push(TestNode {
             node: None,
             durable,
             applied: Vec::new(),
             reads: Vec::new(),
             config: Rc::new(config),
-            rng: Rng::derive(5, name),
+            rng: Rng::derive(5, rng_stream),
             disk_stalled: false,
             pending_writes: VecDeque::new(),
         });
         self.nodes.len() as u32 - 1
     }
 
-    pub(crate) fn node(&self, node: u32) -> &Node<Numbers> {
+    pub(crate) fn node(&self, node: u32) -> &Node<TestPayload> {
         self.nodes[node as usize].node.as_ref().expect("the node should be running")
     }
 
-    pub(crate) fn node_mut(&mut self, node: u32) -> &mut Node<Numbers> {
+    pub(crate) fn node_mut(&mut self, node: u32) -> &mut Node<TestPayload> {
         self.nodes[node as usize].node.as_mut().expect("the node should be running")
     }
 
@@ -133,15 +138,15 @@ impl TestNetwork {
         self.node(node).term().0
     }
 
-    pub(crate) fn commit(&self, node: u32) -> u64 {
+    pub(crate) fn commit_index(&self, node: u32) -> u64 {
         self.node(node).commit().0
     }
 
-    pub(crate) fn last(&self, node: u32) -> EntryId {
+    pub(crate) fn last_entry(&self, node: u32) -> EntryId {
         self.node(node).log().last()
     }
 
-    pub(crate) fn terms(&self, node: u32) -> Vec<u32> {
+    pub(crate) fn log_terms(&self, node: u32) -> Vec<u32> {
         self.node(node).log().iter_from(Index(1)).map(|(_, entry)| entry.term.0).collect()
     }
 
@@ -153,7 +158,7 @@ impl TestNetwork {
         test_node.applied =
             test_node.durable.snapshot.as_ref().map_or_else(Vec::new, |it| it.state.clone());
         self.starts.push(self.events.len());
-        self.apply(node, effects);
+        self.apply_effects(node, effects);
     }
 
     pub(crate) fn crash(&mut self, node: u32) {
@@ -173,13 +178,14 @@ impl TestNetwork {
 
     /// Completes the oldest write and any fences directly after it.
     pub(crate) fn complete_write(&mut self, node: u32) {
-        let Some((write, rest)) = self.nodes[node as usize].pending_writes.pop_front() else {
+        let Some((write, deferred_effects)) = self.nodes[node as usize].pending_writes.pop_front()
+        else {
             return;
         };
         if let Some(write) = write {
             write.apply(&mut self.nodes[node as usize].durable);
         }
-        self.apply(node, rest);
+        self.apply_effects(node, deferred_effects);
         if self.nodes[node as usize]
             .pending_writes
             .front()
@@ -190,12 +196,12 @@ impl TestNetwork {
     }
 
     /// Number of pending writes.
-    pub(crate) fn writes(&self, node: u32) -> usize {
+    pub(crate) fn pending_write_count(&self, node: u32) -> usize {
         let pending_writes = &self.nodes[node as usize].pending_writes;
         pending_writes.iter().filter(|(write, _)| write.is_some()).count()
     }
 
-    pub(crate) fn take_writes(&mut self, node: u32) -> Vec<Write<Numbers>> {
+    pub(crate) fn take_writes(&mut self, node: u32) -> Vec<Write<TestPayload>> {
         let pending_writes = core::mem::take(&mut self.nodes[node as usize].pending_writes);
         pending_writes.into_iter().filter_map(|(write, _)| write).collect()
     }
@@ -207,7 +213,7 @@ impl TestNetwork {
         }
     }
 
-    fn apply(&mut self, node: u32, effects: Vec<Effect<Node<Numbers>>>) {
+    fn apply_effects(&mut self, node: u32, effects: Vec<Effect<Node<TestPayload>>>) {
         let mut completion = None;
         let mut effects = effects.into_iter();
         while let Some(effect) = effects.next() {
@@ -244,14 +250,14 @@ impl TestNetwork {
     pub(crate) fn step<T>(
         &mut self,
         node: u32,
-        action: impl FnOnce(&mut Node<Numbers>, &mut NodeContext<'_>) -> T,
+        action: impl FnOnce(&mut Node<TestPayload>, &mut NodeContext<'_>) -> T,
     ) -> T {
         let mut effects = Vec::new();
         let test_node = &mut self.nodes[node as usize];
         let machine = test_node.node.as_mut().expect("the node should be running");
         let mut ctx = Context::new(NodeId(node), self.now, &mut test_node.rng, &mut effects);
         let result = action(machine, &mut ctx);
-        if let Some(snapshot) = machine.next_installed() {
+        if let Some(snapshot) = machine.take_unapplied_snapshot() {
             test_node.applied.clone_from(&snapshot.state);
         }
         while let Some((_, entry)) = machine.next_committed() {
@@ -259,10 +265,10 @@ impl TestNetwork {
                 test_node.applied.push(number);
             }
         }
-        while let Some(answer) = machine.next_read() {
-            test_node.reads.push(answer);
+        while let Some(read_result) = machine.next_read() {
+            test_node.reads.push(read_result);
         }
-        self.apply(node, effects);
+        self.apply_effects(node, effects);
         result
     }
 
@@ -293,28 +299,28 @@ impl TestNetwork {
         self.step(node, |node, ctx| node.compact(node.applied(), state, ctx));
     }
 
-    pub(crate) fn inject(&mut self, from: u32, to: u32, term: u32, body: Body<Numbers>) {
+    pub(crate) fn inject(&mut self, from: u32, to: u32, term: u32, body: Body<TestPayload>) {
         let (replica, receiver) = (ReplicaId::FIRST, self.node(to).replica());
         let message = Message { term: Term(term), replica, to: receiver, body };
         self.step(to, |node, ctx| node.receive(NodeId(from), &message, ctx));
     }
 
-    pub(crate) fn between(&self, from: u32, to: u32) -> Vec<&TestMessage> {
+    pub(crate) fn in_flight_between(&self, from: u32, to: u32) -> Vec<&TestMessage> {
         let matching =
             self.in_flight.iter().filter(|envelope| (envelope.0, envelope.1) == (from, to));
         matching.map(|envelope| &envelope.2).collect()
     }
 
     /// Removes the first in-flight message between two nodes.
-    pub(crate) fn take(&mut self, from: u32, to: u32) -> Option<TestMessage> {
-        let at =
+    pub(crate) fn take_message(&mut self, from: u32, to: u32) -> Option<TestMessage> {
+        let position =
             self.in_flight.iter().position(|envelope| (envelope.0, envelope.1) == (from, to))?;
-        self.in_flight.remove(at).map(|envelope| envelope.2)
+        self.in_flight.remove(position).map(|envelope| envelope.2)
     }
 
     /// Delivers the first message between two nodes, or drops it if the receiver is down.
     pub(crate) fn deliver(&mut self, from: u32, to: u32) {
-        let message = self.take(from, to).expect("a message should be in flight");
+        let message = self.take_message(from, to).expect("a message should be in flight");
         self.deliver_message(from, to, message);
     }
 
@@ -339,9 +345,9 @@ impl TestNetwork {
     }
 
     pub(crate) fn partition(&mut self, left: &[u32], right: &[u32]) {
-        for one in left {
-            for two in right {
-                self.blocked_links.extend([(*one, *two), (*two, *one)]);
+        for left_node in left {
+            for right_node in right {
+                self.blocked_links.extend([(*left_node, *right_node), (*right_node, *left_node)]);
             }
         }
         let blocked_links = self.blocked_links.clone();
@@ -376,10 +382,10 @@ impl TestNetwork {
 
     pub(crate) fn leaders(&self) -> Vec<u32> {
         let all = 0..self.nodes.len() as u32;
-        let leads = |node: &u32| {
+        let is_leader = |node: &u32| {
             let node = self.nodes[*node as usize].node.as_ref();
             node.is_some_and(|node| node.role() == Role::Leader)
         };
-        all.filter(leads).collect()
+        all.filter(is_leader).collect()
     }
 }

@@ -37,7 +37,7 @@ fn pre_vote_and_check_quorum_matrix() {
         net.elect(1);
         assert_eq!(net.leaders(), [1]);
         net.heartbeat(1);
-        assert_eq!(net.last(2), net.last(1));
+        assert_eq!(net.last_entry(2), net.last_entry(1));
     }
     // With check-quorum, nodes with an active leader ignore vote requests.
     for pre_vote in [false, true] {
@@ -55,14 +55,15 @@ fn pre_vote_and_check_quorum_matrix() {
             net.deliver(0, 1);
             net.drop_all();
             let term = net.term(2) + u32::from(pre_vote);
-            let body = Body::RequestVote { pre: pre_vote, last: net.last(2), forced: false };
+            let body =
+                Body::RequestVote { pre_vote: pre_vote, last: net.last_entry(2), forced: false };
             net.inject(2, 1, term, body.clone());
             net.inject(2, 0, term, body);
             net.deliver_all();
             // Pre-vote stops only lagging nodes; this one is up to date.
-            let disturbed = !check_quorum;
-            assert_eq!(net.term(1) > 1, disturbed, "{pre_vote} {check_quorum}");
-            assert_eq!(net.leaders() == [0], !disturbed, "{pre_vote} {check_quorum}");
+            let disrupted = !check_quorum;
+            assert_eq!(net.term(1) > 1, disrupted, "{pre_vote} {check_quorum}");
+            assert_eq!(net.leaders() == [0], !disrupted, "{pre_vote} {check_quorum}");
         }
     }
 }
@@ -71,12 +72,18 @@ fn pre_vote_and_check_quorum_matrix() {
 fn pre_vote_changes_neither_term_nor_vote() {
     let mut net = TestNetwork::new(3);
     net.advance_time(Duration::seconds(1));
-    net.inject(0, 1, 1, Body::RequestVote { pre: true, last: entry_id(0, 0), forced: false });
-    assert_eq!(net.take(1, 0).map(|it| it.body), Some(Body::Vote { pre: true, granted: true }));
+    net.inject(0, 1, 1, Body::RequestVote { pre_vote: true, last: entry_id(0, 0), forced: false });
+    assert_eq!(
+        net.take_message(1, 0).map(|it| it.body),
+        Some(Body::Vote { pre_vote: true, granted: true })
+    );
     assert_eq!((net.term(1), net.node(1).vote()), (0, None));
     // A pre-vote may be granted to several candidates.
-    net.inject(2, 1, 1, Body::RequestVote { pre: true, last: entry_id(0, 0), forced: false });
-    assert_eq!(net.take(1, 2).map(|it| it.body), Some(Body::Vote { pre: true, granted: true }));
+    net.inject(2, 1, 1, Body::RequestVote { pre_vote: true, last: entry_id(0, 0), forced: false });
+    assert_eq!(
+        net.take_message(1, 2).map(|it| it.body),
+        Some(Body::Vote { pre_vote: true, granted: true })
+    );
     assert_eq!(net.nodes[1].durable.hard_state, crate::HardState::default());
 }
 
@@ -86,15 +93,15 @@ fn pre_vote_is_ignored_while_leader_is_active() {
     net.elect(0);
     net.heartbeat(0);
     let request_pre_vote = |net: &mut TestNetwork| {
-        let body = Body::RequestVote { pre: true, last: net.last(2), forced: false };
+        let body = Body::RequestVote { pre_vote: true, last: net.last_entry(2), forced: false };
         net.inject(2, 1, 2, body);
-        net.take(1, 2).map(|it| it.body)
+        net.take_message(1, 2).map(|it| it.body)
     };
     assert_eq!(request_pre_vote(&mut net), None, "the follower has an active leader");
     net.advance_time(Duration::millis(149));
     assert_eq!(request_pre_vote(&mut net), None);
     net.advance_time(Duration::millis(1));
-    assert_eq!(request_pre_vote(&mut net), Some(Body::Vote { pre: true, granted: true }));
+    assert_eq!(request_pre_vote(&mut net), Some(Body::Vote { pre_vote: true, granted: true }));
 }
 
 #[test]
@@ -107,7 +114,7 @@ fn stale_pre_vote_learns_higher_term() {
     assert_eq!(net.term(1), 3, "node 1 should adopt the higher term");
     net.elect(0);
     net.heartbeat(0);
-    assert_eq!(net.last(1), net.last(0));
+    assert_eq!(net.last_entry(1), net.last_entry(0));
 }
 
 #[test]
@@ -169,33 +176,33 @@ fn mixed_pre_vote_cluster_elects() {
 }
 
 #[test]
-fn a_leader_steps_down_without_a_majority_and_stays_with_one() {
-    for quorum in [true, false] {
+fn leader_steps_down_only_without_active_quorum() {
+    for has_quorum in [true, false] {
         let mut net = TestNetwork::new(5);
         net.elect(0);
         net.fire_timer(0, Timer::CheckQuorum);
         assert_eq!(net.role(0), Role::Leader, "a new leader should pass its first quorum check");
-        let silent: &[u32] = if quorum { &[3, 4] } else { &[2, 3, 4] };
-        net.partition(&[0, 1], silent);
-        if quorum {
-            net.partition(&[2], silent);
+        let unreachable: &[u32] = if has_quorum { &[3, 4] } else { &[2, 3, 4] };
+        net.partition(&[0, 1], unreachable);
+        if has_quorum {
+            net.partition(&[2], unreachable);
         }
         net.heartbeat(0);
         net.fire_timer(0, Timer::CheckQuorum);
-        assert_eq!(net.role(0) == Role::Leader, quorum);
+        assert_eq!(net.role(0) == Role::Leader, has_quorum);
     }
 }
 
 #[test]
-fn a_stuck_candidate_of_a_higher_term_is_freed() {
+fn node_with_higher_term_rejoins_despite_leader_stickiness() {
     for pre_vote in [false, true] {
         let mut net = TestNetwork::with_config(3, |config| config.pre_vote = pre_vote);
         net.elect(0);
         net.propose(0, 1).expect("the leader should accept the request");
         net.deliver_all();
         // Node 2 has a higher term, but leader stickiness blocks its vote requests.
-        let hard = crate::HardState { term: crate::Term(6), vote: None };
-        net.nodes[2].durable.hard_state = hard;
+        let hard_state = crate::HardState { term: crate::Term(6), vote: None };
+        net.nodes[2].durable.hard_state = hard_state;
         net.restart(2);
         net.heartbeat(0);
         assert_eq!(net.term(0), 6, "the rejected heartbeat should reveal the higher term");
@@ -203,7 +210,7 @@ fn a_stuck_candidate_of_a_higher_term_is_freed() {
         net.elect(0);
         net.heartbeat(0);
         assert_eq!((net.role(2), net.term(2)), (Role::Follower, 7));
-        assert_eq!(net.commit(2), net.commit(0));
+        assert_eq!(net.commit_index(2), net.commit_index(0));
     }
 }
 
@@ -221,14 +228,14 @@ fn non_promotable_node_still_votes() {
         0,
         non_member,
         3,
-        Body::RequestVote { pre: false, last: entry_id(0, 0), forced: false },
+        Body::RequestVote { pre_vote: false, last: entry_id(0, 0), forced: false },
     );
-    let vote = net.take(non_member, 0).map(|it| it.body);
-    assert_eq!(vote, Some(Body::Vote { pre: false, granted: true }));
+    let vote = net.take_message(non_member, 0).map(|it| it.body);
+    assert_eq!(vote, Some(Body::Vote { pre_vote: false, granted: true }));
 }
 
 #[test]
-fn heartbeats_do_not_commit_what_a_node_does_not_hold() {
+fn heartbeat_commit_is_capped_at_match_index() {
     let mut net = TestNetwork::new(3);
     net.elect(0);
     net.isolate(2);
@@ -238,7 +245,7 @@ fn heartbeats_do_not_commit_what_a_node_does_not_hold() {
     net.deliver_all();
     net.heal();
     net.fire_timer(0, Timer::Heartbeat);
-    let heartbeat = net.between(0, 2)[0].body.clone();
+    let heartbeat = net.in_flight_between(0, 2)[0].body.clone();
     assert!(
         matches!(heartbeat, Body::Heartbeat { commit: crate::EntryId { index: Index(1), .. }, .. }),
         "{heartbeat:?}"

@@ -25,7 +25,7 @@ fn with_lease() -> TestNetwork {
 }
 
 #[test]
-fn a_read_waits_for_a_round_that_begins_after_it() {
+fn read_waits_for_later_heartbeat_round() {
     let mut net = with_leader();
     net.read(0, 7, false);
     assert_eq!(net.nodes[0].reads, [], "no follower has acknowledged the round yet");
@@ -42,7 +42,7 @@ fn a_read_waits_for_a_round_that_begins_after_it() {
 }
 
 #[test]
-fn without_a_majority_no_read_is_answered() {
+fn read_requires_quorum() {
     let mut net = with_leader();
     net.isolate(0);
     net.read(0, 7, false);
@@ -54,13 +54,18 @@ fn without_a_majority_no_read_is_answered() {
     net.deliver_all();
     net.heal();
     net.heartbeat(0);
-    assert_eq!(net.nodes[0].reads, [(7, NOT_LEADER)], "the read should fail when the leader steps down");
+    assert_eq!(
+        net.nodes[0].reads,
+        [(7, NOT_LEADER)],
+        "the read should fail when the leader steps down"
+    );
 }
 
 #[test]
-fn followers_and_learners_ask_the_leader() {
+fn followers_and_learners_request_read_index() {
     let mut net = with_leader();
-    net.step(0, |node, ctx| node.reconfigure(&ids(&[0, 1]), &ids(&[2]), ctx)).expect("the leader should accept the request");
+    net.step(0, |node, ctx| node.reconfigure(&ids(&[0, 1]), &ids(&[2]), ctx))
+        .expect("the leader should accept the request");
     net.deliver_all();
     for node in [1, 2] {
         net.read(node, 9, true);
@@ -91,7 +96,11 @@ fn reads_wait_for_commit_in_term() {
     assert_eq!(net.nodes[1].reads, [], "the leader has not yet committed in its term");
     net.heartbeat(1);
     net.heartbeat(1);
-    assert_eq!(net.nodes[1].reads, [(5, Ok(Index(3)))], "the queued read should complete after the first commit");
+    assert_eq!(
+        net.nodes[1].reads,
+        [(5, Ok(Index(3)))],
+        "the queued read should complete after the first commit"
+    );
 }
 
 #[test]
@@ -99,7 +108,7 @@ fn stale_replies_confirm_no_later_read() {
     let mut net = with_leader();
     net.fire_timer(0, Timer::Heartbeat);
     net.deliver(0, 1);
-    let old = net.take(1, 0).expect("the follower should reply");
+    let stale_reply = net.take_message(1, 0).expect("the follower should reply");
     net.deliver_all();
     net.isolate(0);
     // A new leader commits an entry.
@@ -109,7 +118,7 @@ fn stale_replies_confirm_no_later_read() {
     net.read(0, 5, false);
     net.read(0, 5, false);
     for _ in 0..3 {
-        net.deliver_message(1, 0, old.clone());
+        net.deliver_message(1, 0, stale_reply.clone());
     }
     assert_eq!(net.nodes[0].reads, [], "the reply predates the reads");
 }
@@ -118,9 +127,9 @@ fn stale_replies_confirm_no_later_read() {
 fn reused_read_id_makes_two_reads() {
     let mut net = with_leader();
     net.read(1, 5, false);
-    let first = net.between(1, 0)[0].body.clone();
+    let first = net.in_flight_between(1, 0)[0].body.clone();
     net.read(1, 5, false);
-    let second = net.between(1, 0)[1].body.clone();
+    let second = net.in_flight_between(1, 0)[1].body.clone();
     assert_ne!(first, second, "forwarded reads should get distinct message ids");
     net.deliver_all();
     assert_eq!(net.nodes[1].reads, [(5, Ok(Index(2))), (5, Ok(Index(2)))]);
@@ -129,12 +138,12 @@ fn reused_read_id_makes_two_reads() {
     net.deliver(1, 0);
     net.deliver(0, 2);
     net.deliver(2, 0);
-    let answer = net.take(0, 1);
+    let reply = net.take_message(0, 1);
     net.restart(1);
     net.nodes[1].reads.clear();
     net.heartbeat(0);
     net.read(1, 6, false);
-    for message in answer.into_iter().chain(net.take(0, 1)) {
+    for message in reply.into_iter().chain(net.take_message(0, 1)) {
         net.deliver_message(0, 1, message);
     }
     assert_eq!(net.nodes[1].reads, []);
@@ -151,7 +160,7 @@ fn pending_reads_fail_on_leader_change() {
     net.fire_timer(0, Timer::CheckQuorum);
     assert_eq!(net.role(0), Role::Follower);
     assert_eq!(net.nodes[0].reads.len(), 50);
-    assert!(net.nodes[0].reads.iter().all(|(_, answer)| *answer == NOT_LEADER));
+    assert!(net.nodes[0].reads.iter().all(|(_, reply)| *reply == NOT_LEADER));
     assert_eq!(net.node(0).reads.pending_count(), 0);
     // Reads forwarded to a deposed leader fail too.
     let mut net = with_leader();
@@ -162,7 +171,7 @@ fn pending_reads_fail_on_leader_change() {
     assert_eq!(net.node(1).reads.pending_count(), 0);
     // A former leader replies without an index.
     net.inject(1, 0, net.term(0), Body::ReadIndex { id: 4 });
-    let sent = net.take(0, 1).map(|it| it.body);
+    let sent = net.take_message(0, 1).map(|it| it.body);
     assert_eq!(sent, Some(Body::ReadIndexReply { id: 4, index: None }));
 }
 
@@ -178,14 +187,15 @@ fn forwarded_reads_are_bounded() {
 
 #[test]
 fn lease_requires_check_quorum_and_margin() {
-    let with = |check_quorum, lease| Config { check_quorum, lease, ..Config::default() }.validate();
+    let validate =
+        |check_quorum, lease| Config { check_quorum, lease, ..Config::default() }.validate();
     assert_eq!(
-        with(false, Some(Duration::millis(100))),
+        validate(false, Some(Duration::millis(100))),
         Err(RaftConfigError::LeaseWithoutCheckQuorum)
     );
-    assert_eq!(with(true, Some(Duration::millis(150))), Err(RaftConfigError::LeaseTooLong));
-    assert_eq!(with(true, Some(Duration::millis(149))), Ok(()));
-    assert_eq!(with(false, None), Ok(()));
+    assert_eq!(validate(true, Some(Duration::millis(150))), Err(RaftConfigError::LeaseTooLong));
+    assert_eq!(validate(true, Some(Duration::millis(149))), Ok(()));
+    assert_eq!(validate(false, None), Ok(()));
 }
 
 #[test]
@@ -217,11 +227,16 @@ fn lease_starts_at_heartbeat_send_time() {
 #[test]
 fn timeout_now_revokes_lease() {
     let mut net = with_lease();
-    net.step(0, |node, ctx| node.transfer(NodeId(1), ctx)).expect("the leader should accept the request");
-    let timeout_now = net.take(0, 1).expect("the leader should send `TimeoutNow`");
+    net.step(0, |node, ctx| node.transfer(NodeId(1), ctx))
+        .expect("the leader should accept the request");
+    let timeout_now = net.take_message(0, 1).expect("the leader should send `TimeoutNow`");
     assert_eq!(timeout_now.body, Body::TimeoutNow);
     net.fire_timer(0, Timer::Transfer);
-    assert_eq!(net.node(0).lease_until(), None, "the lease should stay revoked after the transfer aborts");
+    assert_eq!(
+        net.node(0).lease_until(),
+        None,
+        "the lease should stay revoked after the transfer aborts"
+    );
     net.heartbeat(0);
     assert_eq!(net.node(0).lease_until(), None);
     // A delayed `TimeoutNow` elects node 1 within the lease period.
@@ -247,7 +262,11 @@ fn restarted_node_honors_lease() {
     net.deliver_all();
     assert_eq!(net.role(1), Role::Follower, "a node must not vote for itself during the lease");
     net.read(0, 1, true);
-    assert_eq!(net.nodes[0].reads, [(1, Ok(Index(2)))], "the lease read is safe: there is no other leader");
+    assert_eq!(
+        net.nodes[0].reads,
+        [(1, Ok(Index(2)))],
+        "the lease read is safe: there is no other leader"
+    );
     net.drop_all();
     net.advance_time(Duration::millis(101));
     net.elect(1);
@@ -260,7 +279,8 @@ fn smaller_quorum_completes_reads() {
     let mut net = TestNetwork::new(3);
     net.elect(0);
     net.partition(&[0], &[2]);
-    net.step(0, |node, ctx| node.reconfigure(&ids(&[0, 1]), &[], ctx)).expect("the leader should accept the request");
+    net.step(0, |node, ctx| node.reconfigure(&ids(&[0, 1]), &[], ctx))
+        .expect("the leader should accept the request");
     net.deliver_all();
     net.partition(&[0], &[1]);
     net.read(0, 5, false);
@@ -268,7 +288,8 @@ fn smaller_quorum_completes_reads() {
     assert_eq!(net.nodes[0].reads, []);
     // Node 1's removal makes the leader its own majority.
     net.heal();
-    net.step(0, |node, ctx| node.reconfigure(&ids(&[0]), &[], ctx)).expect("the leader should accept the request");
+    net.step(0, |node, ctx| node.reconfigure(&ids(&[0]), &[], ctx))
+        .expect("the leader should accept the request");
     net.drop_all();
     net.deliver_all();
     assert_eq!(net.nodes[0].reads, [(5, Ok(Index(2)))]);

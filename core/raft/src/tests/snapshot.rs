@@ -1,6 +1,6 @@
 //! Snapshot transfer.
 
-use super::Numbers;
+use super::TestPayload;
 use super::net::{TestNetwork, entry_id, ids};
 use crate::progress::ProgressState;
 use crate::{Body, Index, Membership, RaftEvent, Role, Snapshot, Timer};
@@ -28,40 +28,45 @@ fn with_lagging_follower() -> TestNetwork {
 
 fn start_transfer(net: &mut TestNetwork) {
     net.fire_timer(0, Timer::Heartbeat);
-    while net.between(0, 2).iter().all(|it| !matches!(it.body, Body::InstallSnapshot { .. })) {
-        let (from, to, message) = net.in_flight.pop_front().expect("the leader should send a snapshot chunk");
+    while net
+        .in_flight_between(0, 2)
+        .iter()
+        .all(|it| !matches!(it.body, Body::InstallSnapshot { .. }))
+    {
+        let (from, to, message) =
+            net.in_flight.pop_front().expect("the leader should send a snapshot chunk");
         net.deliver_message(from, to, message);
     }
 }
 
-fn sending(net: &TestNetwork) -> bool {
+fn is_sending_snapshot(net: &TestNetwork) -> bool {
     matches!(net.node(0).progress()[1].1.state, ProgressState::Snapshot { .. })
 }
 
-fn count(net: &TestNetwork, predicate: impl Fn(&RaftEvent<Numbers>) -> bool) -> usize {
-    net.events.iter().filter(|(_, note)| predicate(note)).count()
+fn count_events(net: &TestNetwork, predicate: impl Fn(&RaftEvent<TestPayload>) -> bool) -> usize {
+    net.events.iter().filter(|(_, event)| predicate(event)).count()
 }
 
 #[test]
 fn snapshot_is_sent_in_chunks_before_log() {
     let mut net = with_lagging_follower();
     start_transfer(&mut net);
-    assert!(sending(&net));
+    assert!(is_sending_snapshot(&net));
     net.propose(0, 77).expect("the leader should accept the request");
     assert!(
-        net.between(0, 2).iter().all(|it| !matches!(it.body, Body::Append { .. })),
+        net.in_flight_between(0, 2).iter().all(|it| !matches!(it.body, Body::Append { .. })),
         "appends should pause during a snapshot transfer"
     );
     net.delivered = 0;
     net.deliver_all();
     assert!(net.delivered > 6, "56 bytes should take four chunks");
-    assert!(!sending(&net));
+    assert!(!is_sending_snapshot(&net));
     assert_eq!(net.nodes[2].applied, net.nodes[0].applied);
     assert_eq!(net.nodes[2].applied.last(), Some(&77));
-    assert_eq!(count(&net, |note| matches!(note, RaftEvent::SnapshotInstalled { .. })), 1);
+    assert_eq!(count_events(&net, |event| matches!(event, RaftEvent::SnapshotInstalled { .. })), 1);
     assert_eq!(net.nodes[2].durable.log.base(), entry_id(11, 1));
     net.restart(2);
-    assert_eq!(net.commit(2), 11);
+    assert_eq!(net.commit_index(2), 11);
 }
 
 #[test]
@@ -83,10 +88,10 @@ fn lost_chunk_is_resent() {
     net.deliver(2, 0);
     net.drop_all();
     net.heartbeat(0);
-    assert!(sending(&net), "the retransmission timeout has not elapsed");
+    assert!(is_sending_snapshot(&net), "the retransmission timeout has not elapsed");
     net.advance_time(Duration::millis(200));
     net.heartbeat(0);
-    assert!(!sending(&net));
+    assert!(!is_sending_snapshot(&net));
     assert_eq!(net.nodes[2].applied, net.nodes[0].applied);
 }
 
@@ -94,22 +99,22 @@ fn lost_chunk_is_resent() {
 fn tolerates_duplicate_and_reordered_chunks() {
     let mut net = with_lagging_follower();
     start_transfer(&mut net);
-    let mut old = Vec::new();
+    let mut duplicates = Vec::new();
     while let Some((from, to, message)) = net.in_flight.pop_front() {
         if matches!(message.body, Body::InstallSnapshot { .. } | Body::SnapshotAck { .. }) {
-            old.push((from, to, message.clone()));
-            if old.len() < 40 {
+            duplicates.push((from, to, message.clone()));
+            if duplicates.len() < 40 {
                 net.deliver_message(from, to, message.clone());
             }
         }
         net.deliver_message(from, to, message);
     }
     assert_eq!(net.nodes[2].applied, net.nodes[0].applied);
-    for (from, to, message) in old.into_iter().rev() {
+    for (from, to, message) in duplicates.into_iter().rev() {
         net.deliver_message(from, to, message);
         net.deliver_all();
     }
-    assert_eq!(count(&net, |note| matches!(note, RaftEvent::SnapshotInstalled { .. })), 1);
+    assert_eq!(count_events(&net, |event| matches!(event, RaftEvent::SnapshotInstalled { .. })), 1);
     assert_eq!(net.nodes[2].applied, net.nodes[0].applied);
 }
 
@@ -131,7 +136,7 @@ fn crash_restarts_transfer() {
 }
 
 #[test]
-fn a_new_leader_begins_its_own_snapshot() {
+fn new_leader_restarts_snapshot_transfer() {
     let mut net = with_lagging_follower();
     start_transfer(&mut net);
     net.deliver(0, 2);
@@ -142,7 +147,7 @@ fn a_new_leader_begins_its_own_snapshot() {
         net.heartbeat(1);
     }
     assert_eq!(net.nodes[2].applied, net.nodes[1].applied);
-    assert_eq!(net.commit(2), net.commit(1));
+    assert_eq!(net.commit_index(2), net.commit_index(1));
 }
 
 #[test]
@@ -155,7 +160,10 @@ fn interrupted_snapshot_does_not_block_campaign() {
     // A partial snapshot leaves the log intact, so the node may campaign.
     assert!(net.node(2).is_promotable());
     net.elect(1);
-    assert!(net.node(2).incoming_snapshot().is_none(), "the old leader's partial snapshot should be discarded");
+    assert!(
+        net.node(2).incoming_snapshot().is_none(),
+        "the old leader's partial snapshot should be discarded"
+    );
 }
 
 /// After a restart mid-transfer, a duplicate of the first chunk arrives before the next one.
@@ -163,14 +171,14 @@ fn interrupted_snapshot_does_not_block_campaign() {
 fn late_duplicate_chunk_does_not_stall_transfer() {
     let mut net = with_lagging_follower();
     start_transfer(&mut net);
-    let first = net.in_flight.front().cloned().expect("the first chunk should be in flight");
+    let first_chunk = net.in_flight.front().cloned().expect("the first chunk should be in flight");
     for _ in 0..2 {
         net.deliver(0, 2);
         net.deliver(2, 0);
     }
     net.drop_all();
     net.restart(2);
-    net.deliver_message(first.0, first.1, first.2);
+    net.deliver_message(first_chunk.0, first_chunk.1, first_chunk.2);
     net.drop_all();
     for _ in 0..3 {
         net.advance_time(Duration::millis(200));
@@ -180,18 +188,18 @@ fn late_duplicate_chunk_does_not_stall_transfer() {
 }
 
 #[test]
-fn an_append_alone_ends_the_wait_for_a_snapshot() {
-    for beyond in [0, 1] {
+fn ack_at_snapshot_index_ends_transfer() {
+    for extra_entries in [0, 1] {
         let mut net = with_lagging_follower();
         start_transfer(&mut net);
         net.drop_all();
-        assert!(sending(&net));
+        assert!(is_sending_snapshot(&net));
         // The follower reaches the snapshot index by other means.
         net.propose(0, 5).expect("the leader should accept the request");
         net.inject(2, 0, 1, Body::Appended { upto: Index(10) });
-        assert!(sending(&net), "the ack is below the snapshot index");
-        net.inject(2, 0, 1, Body::Appended { upto: Index(11 + beyond) });
-        assert!(!sending(&net));
+        assert!(is_sending_snapshot(&net), "the ack is below the snapshot index");
+        net.inject(2, 0, 1, Body::Appended { upto: Index(11 + extra_entries) });
+        assert!(!is_sending_snapshot(&net));
     }
 }
 
@@ -203,32 +211,33 @@ fn obsolete_snapshot_is_ignored() {
         net.propose(0, number).expect("the leader should accept the request");
         net.deliver_all();
     }
-    let state = Rc::new(Snapshot::new(entry_id(3, 1), Rc::default(), alloc::vec![9]));
-    let body = |last_included, whole| Body::InstallSnapshot {
+    let snapshot = Rc::new(Snapshot::new(entry_id(3, 1), Rc::default(), alloc::vec![9]));
+    let body = |last_included, snapshot| Body::InstallSnapshot {
         last_included,
         offset: 0,
         bytes: 99,
-        snapshot: Some(whole),
+        snapshot: Some(snapshot),
     };
-    net.inject(0, 1, 1, body(entry_id(3, 1), state));
-    assert_eq!((net.commit(1), net.last(1)), (5, entry_id(5, 1)));
+    net.inject(0, 1, 1, body(entry_id(3, 1), snapshot));
+    assert_eq!((net.commit_index(1), net.last_entry(1)), (5, entry_id(5, 1)));
     assert_eq!(net.nodes[1].applied, [0, 1, 2, 3]);
-    let sent = net.take(1, 0).map(|it| it.body);
+    let sent = net.take_message(1, 0).map(|it| it.body);
     assert_eq!(sent, Some(Body::Appended { upto: Index(5) }));
 }
 
 #[test]
 fn matching_snapshot_only_advances_commit() {
     let mut net = TestNetwork::from_logs(&[&[1, 1, 1], &[1, 1, 1], &[]], |_| {});
-    let state = Rc::new(Snapshot::new(entry_id(2, 1), net.node(0).members().clone(), Vec::new()));
+    let snapshot =
+        Rc::new(Snapshot::new(entry_id(2, 1), net.node(0).members().clone(), Vec::new()));
     let body = Body::InstallSnapshot {
         last_included: entry_id(2, 1),
         offset: 0,
         bytes: 99,
-        snapshot: Some(state),
+        snapshot: Some(snapshot),
     };
     net.inject(1, 0, 1, body);
-    assert_eq!((net.commit(0), net.last(0)), (2, entry_id(3, 1)));
+    assert_eq!((net.commit_index(0), net.last_entry(0)), (2, entry_id(3, 1)));
 }
 
 #[test]
@@ -243,35 +252,39 @@ fn snapshot_replaces_divergent_log() {
         readmitted: Vec::new(),
         target: None,
     });
-    let state = Rc::new(Snapshot::new(entry_id(4, 3), members.clone(), alloc::vec![7, 8]));
+    let snapshot = Rc::new(Snapshot::new(entry_id(4, 3), members.clone(), alloc::vec![7, 8]));
     let body = Body::InstallSnapshot {
         last_included: entry_id(4, 3),
         offset: 0,
         bytes: 99,
-        snapshot: Some(state),
+        snapshot: Some(snapshot),
     };
     net.inject(0, 1, 3, body);
-    assert_eq!((net.last(1), net.commit(1)), (entry_id(4, 3), 4));
+    assert_eq!((net.last_entry(1), net.commit_index(1)), (entry_id(4, 3), 4));
     assert_eq!(*net.node(1).members(), members, "the full joint membership should be restored");
     assert_eq!(net.nodes[1].applied, [7, 8]);
     net.restart(1);
-    assert_eq!((net.last(1), net.commit(1)), (entry_id(4, 3), 4));
+    assert_eq!((net.last_entry(1), net.commit_index(1)), (entry_id(4, 3), 4));
     assert_eq!(*net.node(1).members(), members);
 }
 
 #[test]
-fn a_snapshot_of_an_old_leader_is_refused() {
+fn stale_term_snapshot_is_rejected() {
     let mut net = TestNetwork::from_logs(&[&[1, 3], &[1, 3], &[]], |_| {});
-    let state = Rc::new(Snapshot::new(entry_id(9, 2), Rc::default(), Vec::new()));
+    let snapshot = Rc::new(Snapshot::new(entry_id(9, 2), Rc::default(), Vec::new()));
     let body = Body::InstallSnapshot {
         last_included: entry_id(9, 2),
         offset: 0,
         bytes: 99,
-        snapshot: Some(state),
+        snapshot: Some(snapshot),
     };
     net.inject(1, 0, 2, body);
-    assert_eq!(net.last(0), entry_id(2, 3));
-    assert_eq!(net.take(0, 1).map(|it| it.term.0), Some(3), "the rejection should carry the current term");
+    assert_eq!(net.last_entry(0), entry_id(2, 3));
+    assert_eq!(
+        net.take_message(0, 1).map(|it| it.term.0),
+        Some(3),
+        "the rejection should carry the current term"
+    );
 }
 
 #[test]
@@ -283,7 +296,7 @@ fn unreachable_target_does_not_block_commits() {
         net.propose(0, number).expect("the leader should accept the request");
         net.deliver_all();
     }
-    assert_eq!(net.commit(0), net.last(0).index.0);
+    assert_eq!(net.commit_index(0), net.last_entry(0).index.0);
     net.fire_timer(0, Timer::CheckQuorum);
     net.heartbeat(0);
     assert_eq!(net.role(0), Role::Leader);
@@ -297,7 +310,7 @@ fn unreachable_target_does_not_block_commits() {
 }
 
 #[test]
-fn a_log_with_a_snapshot_every_ten_entries_stays_short() {
+fn periodic_compaction_bounds_log_size() {
     let mut net = TestNetwork::with_config(3, |config| config.retained_entries = 4);
     net.elect(0);
     for number in 0..200 {

@@ -21,7 +21,7 @@ fn transfer_overrides_leader_stickiness() {
     let mut net = with_leader(3);
     net.heartbeat(0);
     transfer(&mut net, 0, 1).expect("the leader should accept the request");
-    assert_eq!(net.between(0, 1).len(), 1);
+    assert_eq!(net.in_flight_between(0, 1).len(), 1);
     net.deliver_all();
     assert_eq!((net.leaders(), net.term(0)), ([1].to_vec(), 2));
     // Transfer back to node 0.
@@ -31,14 +31,17 @@ fn transfer_overrides_leader_stickiness() {
 }
 
 #[test]
-fn a_slow_node_is_brought_up_to_date_first() {
+fn lagging_target_catches_up_before_transfer() {
     let mut net = with_leader(3);
     net.isolate(2);
     net.propose(0, 2).expect("the leader should accept the request");
     net.deliver_all();
     net.heal();
     transfer(&mut net, 0, 2).expect("the leader should accept the request");
-    assert!(net.between(0, 2).iter().all(|it| it.body != Body::TimeoutNow), "`TimeoutNow` should wait until the target has caught up");
+    assert!(
+        net.in_flight_between(0, 2).iter().all(|it| it.body != Body::TimeoutNow),
+        "`TimeoutNow` should wait until the target has caught up"
+    );
     net.heartbeat(0);
     net.heartbeat(0);
     assert_eq!(net.leaders(), [2]);
@@ -46,7 +49,7 @@ fn a_slow_node_is_brought_up_to_date_first() {
 }
 
 #[test]
-fn a_node_that_needs_a_snapshot_leads_after_it() {
+fn transfer_completes_after_target_installs_snapshot() {
     let mut net = TestNetwork::with_config(3, |config| config.retained_entries = 0);
     net.elect(0);
     net.isolate(2);
@@ -69,9 +72,14 @@ fn transfer_to_self_or_non_voter_does_nothing() {
     assert_eq!(net.node(0).transferee(), None);
     assert_eq!(transfer(&mut net, 0, 9), Err(RaftError::NotVoter));
     assert_eq!(transfer(&mut net, 1, 2), Err(RaftError::NotLeader(Some(NodeId(0)))));
-    net.step(0, |node, ctx| node.reconfigure(&ids(&[0, 1]), &ids(&[2]), ctx)).expect("the leader should accept the request");
+    net.step(0, |node, ctx| node.reconfigure(&ids(&[0, 1]), &ids(&[2]), ctx))
+        .expect("the leader should accept the request");
     net.deliver_all();
-    assert_eq!(transfer(&mut net, 0, 2), Err(RaftError::NotVoter), "a learner cannot be the target");
+    assert_eq!(
+        transfer(&mut net, 0, 2),
+        Err(RaftError::NotVoter),
+        "a learner cannot be the target"
+    );
     assert_eq!((net.node(0).transferee(), net.leaders()), (None, [0].to_vec()));
     assert!(net.propose(0, 2).is_ok(), "proposals should not be blocked");
 }
@@ -82,14 +90,14 @@ fn transfer_blocks_proposals_until_timeout() {
     net.isolate(2);
     transfer(&mut net, 0, 2).expect("the leader should accept the request");
     assert_eq!(net.propose(0, 5), Err(RaftError::Transferring));
-    let members = net.step(0, |node, ctx| node.reconfigure(&ids(&[0, 1]), &[], ctx));
-    assert_eq!(members, Err(RaftError::Transferring));
+    let result = net.step(0, |node, ctx| node.reconfigure(&ids(&[0, 1]), &[], ctx));
+    assert_eq!(result, Err(RaftError::Transferring));
     net.fire_timer(0, Timer::Transfer);
     assert_eq!(net.node(0).transferee(), None);
-    assert!(net.events.iter().any(|note| matches!(note, (0, RaftEvent::TransferAborted))));
+    assert!(net.events.iter().any(|event| matches!(event, (0, RaftEvent::TransferAborted))));
     assert!(net.propose(0, 5).is_ok());
     net.deliver_all();
-    assert_eq!((net.leaders(), net.commit(0)), ([0].to_vec(), 3));
+    assert_eq!((net.leaders(), net.commit_index(0)), ([0].to_vec(), 3));
 }
 
 #[test]
@@ -111,8 +119,8 @@ fn higher_term_aborts_transfer() {
     let mut net = with_leader(3);
     net.isolate(2);
     transfer(&mut net, 0, 2).expect("the leader should accept the request");
-    let last = net.last(1);
-    net.inject(1, 0, 5, Body::RequestVote { pre: false, last, forced: true });
+    let last = net.last_entry(1);
+    net.inject(1, 0, 5, Body::RequestVote { pre_vote: false, last, forced: true });
     assert_eq!((net.role(0), net.node(0).transferee()), (Role::Follower, None));
 }
 
@@ -144,7 +152,8 @@ fn removing_target_aborts_transfer() {
 #[test]
 fn stale_or_misdirected_timeout_now_is_ignored() {
     let mut net = with_leader(3);
-    net.step(0, |node, ctx| node.reconfigure(&ids(&[0, 1]), &ids(&[2]), ctx)).expect("the leader should accept the request");
+    net.step(0, |node, ctx| node.reconfigure(&ids(&[0, 1]), &ids(&[2]), ctx))
+        .expect("the leader should accept the request");
     net.deliver_all();
     net.inject(0, 2, 1, Body::TimeoutNow);
     assert_eq!(net.role(2), Role::Follower, "a learner should ignore `TimeoutNow`");
@@ -154,7 +163,11 @@ fn stale_or_misdirected_timeout_now_is_ignored() {
     net.fire_timer(0, Timer::CheckQuorum);
     net.elect(1);
     net.inject(0, 1, term, Body::TimeoutNow);
-    assert_eq!((net.role(1), net.term(1)), (Role::Leader, term + 1), "a stale `TimeoutNow` should be ignored");
+    assert_eq!(
+        (net.role(1), net.term(1)),
+        (Role::Leader, term + 1),
+        "a stale `TimeoutNow` should be ignored"
+    );
     net.inject(0, 1, term + 1, Body::TimeoutNow);
     assert_eq!(net.role(1), Role::Leader);
 }
@@ -170,5 +183,5 @@ fn new_leader_commits_pending_entries() {
     for node in 0..3 {
         assert_eq!(net.nodes[node].applied, [1, 2]);
     }
-    assert_eq!(net.commit(2), Index(4).0);
+    assert_eq!(net.commit_index(2), Index(4).0);
 }

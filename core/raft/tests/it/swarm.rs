@@ -17,7 +17,7 @@ fn safe_and_live_under_random_faults() {
     // Runs are cheap, and the rarest faults need this many seeds to occur.
     let seeds = scale::seeds(100, 0..=199);
     let runs = scale::par_map(&seeds, |&seed| {
-        (seed, SwarmRun::new(seed, Bugs::default()).play(FAULTS_PER_RUN))
+        (seed, SwarmRun::new(seed, Bugs::default()).run_with_faults(FAULTS_PER_RUN))
     });
     let failed: Vec<_> = runs.iter().filter(|(_, run)| !run.violations.is_empty()).collect();
     let reports: Vec<String> = failed
@@ -25,7 +25,13 @@ fn safe_and_live_under_random_faults() {
         .take(5)
         .map(|(seed, run)| format!("seed {seed}: {:#?}", run.violations))
         .collect();
-    assert!(failed.is_empty(), "{} of {} runs failed:\n{}", failed.len(), runs.len(), reports.join("\n"));
+    assert!(
+        failed.is_empty(),
+        "{} of {} runs failed:\n{}",
+        failed.len(),
+        runs.len(),
+        reports.join("\n")
+    );
     if scale::is_replay() {
         return;
     }
@@ -53,17 +59,17 @@ fn safe_and_live_under_random_faults() {
         ("restarts", |run| run.coverage.restarts),
         ("reads", |run| run.reads),
         ("reads on followers", |run| run.follower_reads),
-        ("torn writes", |run| run.torn),
-        ("disks full", |run| run.full),
-        ("disks wiped", |run| run.wiped),
-        ("disks corrupted", |run| run.corrupted),
+        ("torn writes", |run| run.torn_writes),
+        ("disks full", |run| run.full_disks),
+        ("disks wiped", |run| run.wiped_disks),
+        ("disks corrupted", |run| run.corrupted_disks),
         ("replicas with data loss", |run| run.coverage.disks_lost),
         ("data losses detected by leaders", |run| run.coverage.losses_detected),
-        ("leaders isolated during a campaign", |run| run.isolated),
+        ("leaders isolated during a campaign", |run| run.isolated_leaders),
         ("interrupted snapshots", |run| run.interrupted_snapshots),
-        ("delayed duplicate chunks", |run| run.late_chunks),
+        ("delayed duplicate chunks", |run| run.delayed_chunks),
         ("crashes during recovery", |run| run.recovery_crashes),
-        ("nodes down in minority outages", |run| run.down),
+        ("nodes down in minority outages", |run| run.minority_outage_nodes),
     ];
     for (name, count) in counters {
         println!("{name}: {}", total(count));
@@ -74,9 +80,9 @@ fn safe_and_live_under_random_faults() {
 #[test]
 fn runs_are_deterministic() {
     for seed in scale::seeds(2, 0..=4) {
-        let one = SwarmRun::new(seed, Bugs::default()).play(FAULTS_PER_RUN);
-        let two = SwarmRun::new(seed, Bugs::default()).play(FAULTS_PER_RUN);
-        assert_eq!((one.hash, one.events), (two.hash, two.events), "seed {seed}");
+        let first = SwarmRun::new(seed, Bugs::default()).run_with_faults(FAULTS_PER_RUN);
+        let second = SwarmRun::new(seed, Bugs::default()).run_with_faults(FAULTS_PER_RUN);
+        assert_eq!((first.hash, first.events), (second.hash, second.events), "seed {seed}");
     }
 }
 
@@ -99,13 +105,13 @@ fn random_faults_find_planted_bugs() {
         let mut seeds = 0..1_000;
         let found = seeds.find(|seed| {
             !SwarmRun::new(*seed, Bugs::default().with(bug))
-                .play(FAULTS_PER_RUN)
+                .run_with_faults(FAULTS_PER_RUN)
                 .violations
                 .is_empty()
         });
         let seed = found.unwrap_or_else(|| panic!("{bug:?} was not detected in 1,000 seeds"));
         println!("{bug:?}: seed {seed}");
-        let without = SwarmRun::new(seed, Bugs::default()).play(FAULTS_PER_RUN);
-        assert!(without.violations.is_empty(), "seed {seed}: {:#?}", without.violations);
+        let without_bug = SwarmRun::new(seed, Bugs::default()).run_with_faults(FAULTS_PER_RUN);
+        assert!(without_bug.violations.is_empty(), "seed {seed}: {:#?}", without_bug.violations);
     }
 }

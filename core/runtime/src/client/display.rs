@@ -9,8 +9,8 @@ use shardlab_base::number::pluralize;
 use shardlab_storage::Value;
 
 #[must_use]
-pub fn reply(reply: &Reply) -> String {
-    match reply {
+pub fn format_reply(format_reply: &Reply) -> String {
+    match format_reply {
         Reply::Accepted => String::from("accepted"),
         Reply::Completed(outcome) => format_outcome(outcome),
     }
@@ -26,7 +26,9 @@ pub fn format_outcome(outcome: &Outcome) -> String {
             format!("deleted {}", item.key.text())
         }
         Outcome::Written(item) => format!("wrote {}", item.key.text()),
-        Outcome::CasMismatch(value) => format!("compare-and-swap failed: current value is {}", value.format()),
+        Outcome::CasMismatch(value) => {
+            format!("compare-and-swap failed: current value is {}", value.format())
+        }
         Outcome::Committed => String::from("transaction committed"),
         Outcome::RolledBack => String::from("transaction rolled back"),
         Outcome::Refused => String::from("refused (not applied)"),
@@ -49,15 +51,15 @@ pub fn format_rows(rows: &ScanRows) -> String {
 pub fn describe_event(event: &ClientEvent) -> EventDescription {
     let (lane, kind, text) = match event {
         ClientEvent::Invoked(invocation) => {
-            let Invocation { verb, key, value, expected, .. } = &**invocation;
-            let mut text = format!("{} {}", verb.keyword(), key.text());
-            if let OpKind::Scan(count) = verb {
+            let Invocation { kind: op_kind, key, value, expected, .. } = &**invocation;
+            let mut text = format!("{} {}", op_kind.keyword(), key.text());
+            if let OpKind::Scan(count) = op_kind {
                 text += &format!(" {count}");
             }
             for value in expected.iter().chain(value) {
                 // A tombstone is shown only in a compare-and-swap; in a delete it is implied.
                 match value {
-                    Value::Tombstone if *verb == OpKind::Cas => text.push_str(" null"),
+                    Value::Tombstone if *op_kind == OpKind::Cas => text.push_str(" null"),
                     Value::Tombstone => {}
                     value => {
                         text.push(' ');
@@ -77,12 +79,13 @@ pub fn describe_event(event: &ClientEvent) -> EventDescription {
         ClientEvent::Redirected { .. } => {
             (TimelineLane::Network, "redirected", String::from("redirected to another node"))
         }
-        ClientEvent::Retried { .. } => {
-            (TimelineLane::Network, "retried", String::from("retrying"))
-        }
-        ClientEvent::Rejected { verb, key } => {
-            let text =
-                format!("{} {} rejected by the client without being sent", verb.keyword(), key.text());
+        ClientEvent::Retried { .. } => (TimelineLane::Network, "retried", String::from("retrying")),
+        ClientEvent::Rejected { kind: op_kind, key } => {
+            let text = format!(
+                "{} {} rejected by the client without being sent",
+                op_kind.keyword(),
+                key.text()
+            );
             (TimelineLane::Operation, "shed", text)
         }
     };
@@ -91,8 +94,8 @@ pub fn describe_event(event: &ClientEvent) -> EventDescription {
 
 /// The `when` trigger that a client event fires.
 #[must_use]
-pub fn trigger(note: &ClientEvent, node: NodeId) -> Option<(&'static str, NodeId)> {
-    match note {
+pub fn trigger(event: &ClientEvent, node: NodeId) -> Option<(&'static str, NodeId)> {
+    match event {
         ClientEvent::Completed { outcome: Outcome::Unknown | Outcome::RolledBack, .. } => {
             Some(("failed", node))
         }

@@ -113,13 +113,13 @@ impl ClientInvariant {
                 }
             }
             Self::Durable => {
-                let now = sum(|cluster| cluster.common.ledger.lost());
+                let lost_now = sum(|cluster| cluster.common.ledger.lost());
                 // A lost key may have been rewritten since.
                 let lost_earlier =
                     clusters.iter().any(|cluster| cluster.common.first_lost_seq.is_some());
-                match (now, lost_earlier) {
+                match (lost_now, lost_earlier) {
                     (0, true) => String::from("keys were lost earlier, though none is lost now"),
-                    (now, _) => format!("{} lost", pluralize(now, "key")),
+                    (lost_now, _) => format!("{} lost", pluralize(lost_now, "key")),
                 }
             }
             Self::Replicated => {

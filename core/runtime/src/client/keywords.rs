@@ -2,17 +2,16 @@
 
 use shardlab_base::text::KeywordDoc;
 
-pub const EVENTS: &[KeywordDoc] =
-    &[("failed", "an operation timed out or was rolled back")];
+pub const EVENTS: &[KeywordDoc] = &[("failed", "an operation timed out or was rolled back")];
 
 pub const METRICS: &[KeywordDoc] = &[
     ("operations", "completed operations; each key of a batch counts as one"),
+    ("failed", "operations that timed out or were rolled back, and reads that were refused"),
     (
-        "failed",
-        "operations that timed out or were rolled back, and reads that were refused",
+        "shed-operations",
+        "operations that a client rejected without sending, for example because its \
+     queue was full",
     ),
-    ("shed-operations", "operations that a client rejected without sending, for example because its \
-     queue was full"),
     (
         "available",
         "fraction of operations that succeeded; an operation pending for longer than the timeout \
@@ -23,17 +22,17 @@ pub const METRICS: &[KeywordDoc] = &[
         "stale reads, which missed a write acknowledged before they began; concurrent writes are \
          ordered by version, all others by real time",
     ),
-    (
-        "latency",
-        "mean operation latency, including time in the client's queue",
-    ),
+    ("latency", "mean operation latency, including time in the client's queue"),
     ("p50", "median operation latency"),
     ("p99", "99th percentile of operation latency"),
     ("p999", "99.9th percentile of operation latency"),
     ("read-p50", "median read latency, excluding time in the client's queue"),
     ("read-p99", "99th percentile of read latency"),
     ("read-p999", "99.9th percentile of read latency"),
-    ("staleness", "mean time from the overwrite of a value to the start of a read that still returned it"),
+    (
+        "staleness",
+        "mean time from the overwrite of a value to the start of a read that still returned it",
+    ),
     ("staleness-p50", "median read staleness; zero means fresh"),
     ("staleness-p99", "99th percentile of read staleness"),
     ("staleness-p999", "99.9th percentile of read staleness"),
@@ -79,10 +78,7 @@ pub const PERCENTILES: &[KeywordDoc] = &[
         "staleness-p999",
         "99.9th percentile of read staleness; histogram estimate, up to 3.1 % too high",
     ),
-    (
-        "staleness-max",
-        "maximum read staleness; histogram estimate, up to 3.1 % too high",
-    ),
+    ("staleness-max", "maximum read staleness; histogram estimate, up to 3.1 % too high"),
 ];
 
 pub const DURATION_METRICS: &[&str] = &[

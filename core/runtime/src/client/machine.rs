@@ -33,7 +33,7 @@ impl<R: Router> InFlightOp<R> {
     }
 
     pub fn is_read_only(&self) -> bool {
-        self.ops.as_ref().iter().all(|op| op.verb.is_read())
+        self.ops.as_ref().iter().all(|op| op.kind.is_read())
     }
 }
 
@@ -94,18 +94,18 @@ impl<R: Router> Client<R> {
             Input::Message { from, message } => self.handle_message(from, message, ctx),
             Input::Timer(timer) if R::RESEND_TIMER.as_ref() == Some(&timer) => {
                 let first = self.in_flight.keys().next().copied();
-                if let Some(op) = first {
-                    self.send(op, ctx);
+                if let Some(op_id) = first {
+                    self.send(op_id, ctx);
                 }
             }
             Input::Timer(timer) => match R::client_timer(timer) {
-                Some(ClientTimer::Next) => {
+                Some(ClientTimer::NextOp) => {
                     self.generate(ctx);
                     if self.workload.as_ref().is_some_and(|workload| !workload.closed_loop) {
                         self.schedule_next(ctx);
                     }
                 }
-                Some(ClientTimer::Timeout(op)) => self.handle_timeout(op, ctx),
+                Some(ClientTimer::Timeout(op_id)) => self.handle_timeout(op_id, ctx),
                 None => {}
             },
             // Clients do not write to disk.
@@ -126,7 +126,7 @@ impl<R: Router> Client<R> {
                 ClientCommand::SetWorkload(workload) => {
                     ctx.reply(id, Reply::Accepted);
                     self.workload = workload;
-                    ctx.cancel_timer(ClientTimer::Next.into());
+                    ctx.cancel_timer(ClientTimer::NextOp.into());
                     self.schedule_next(ctx);
                 }
                 ClientCommand::Other => ctx.reply(id, Reply::Accepted),
@@ -137,25 +137,26 @@ impl<R: Router> Client<R> {
     fn schedule_next(&self, ctx: &mut RouterContext<'_, R>) {
         if let Some(workload) = &self.workload {
             let wait = workload.sample_interval(ctx.rng);
-            ctx.set_timer(ClientTimer::Next.into(), wait);
+            ctx.set_timer(ClientTimer::NextOp.into(), wait);
         }
     }
 
     fn generate(&mut self, ctx: &mut RouterContext<'_, R>) {
         let Some(workload) = &self.workload else { return };
-        let verb = R::verb(workload.sample_kind(ctx.rng));
-        let writes = if verb == OpKind::Put { workload.writes } else { WritePattern::Blind };
-        let number = match writes {
+        let kind = R::supported_kind(workload.sample_kind(ctx.rng));
+        let write_pattern =
+            if kind == OpKind::Put { workload.write_pattern } else { WritePattern::Blind };
+        let key_number = match write_pattern {
             WritePattern::Inserts => {
                 workload.keys.insert_key_number(self.write_count, workload.client_slot)
             }
             WritePattern::Blind | WritePattern::ReadModifyWrite => {
-                workload.keys.sample(verb, ctx.rng, self.write_count, workload.client_slot)
+                workload.keys.sample(kind, ctx.rng, self.write_count, workload.client_slot)
             }
         };
-        let verb_and_key = (verb, workload.keys.key(number));
-        let op = self.router.generate_op(verb_and_key, workload, &mut self.write_count, ctx.rng);
-        let (op, follow_up) = match writes {
+        let kind_and_key = (kind, workload.keys.key(key_number));
+        let op = self.router.generate_op(kind_and_key, workload, &mut self.write_count, ctx.rng);
+        let (op, follow_up) = match write_pattern {
             WritePattern::ReadModifyWrite => (Op::get(op.key.clone()), Some(Box::new(op))),
             WritePattern::Blind | WritePattern::Inserts => (op, None),
         };
@@ -184,8 +185,8 @@ impl<R: Router> Client<R> {
         if let Some(id) = queued.request_id {
             ctx.reply(id, Reply::Completed(Outcome::Refused));
         }
-        for Op { verb, key, .. } in queued.ops.as_ref() {
-            ctx.trace(NodeEvent::Client(ClientEvent::Rejected { verb: *verb, key: key.clone() }));
+        for Op { kind, key, .. } in queued.ops.as_ref() {
+            ctx.trace(NodeEvent::Client(ClientEvent::Rejected { kind: *kind, key: key.clone() }));
         }
     }
 
@@ -199,40 +200,40 @@ impl<R: Router> Client<R> {
             .filter(|workload| workload.closed_loop && queued.request_id.is_none())
         {
             let wait = workload.sample_interval(ctx.rng).max(Duration::millis(1));
-            ctx.set_timer(ClientTimer::Next.into(), wait);
+            ctx.set_timer(ClientTimer::NextOp.into(), wait);
         }
     }
 
     fn begin(&mut self, queued: QueuedOp<R>, ctx: &mut RouterContext<'_, R>) {
         let QueuedOp { ops, mode, request_id, queued_at, follow_up } = queued;
         let queue_time = ctx.now.since(queued_at);
-        let op = self.last_op_id.wrapping_add(1);
-        let parts = ops.as_ref().len().max(1) as u32;
-        self.last_op_id = self.last_op_id.wrapping_add(parts);
-        let mut number = op;
-        for part in ops.as_ref() {
-            let Op { verb, key, value, expected } = part.clone();
-            let is_historical = verb.is_read() && self.router.is_historical(mode.as_ref());
+        let op_id = self.last_op_id.wrapping_add(1);
+        let batch_size = ops.as_ref().len().max(1) as u32;
+        self.last_op_id = self.last_op_id.wrapping_add(batch_size);
+        let mut next_id = op_id;
+        for batch_op in ops.as_ref() {
+            let Op { kind, key, value, expected } = batch_op.clone();
+            let is_historical = kind.is_read() && self.router.is_historical(mode.as_ref());
             let invocation =
-                Invocation { op: number, verb, key, value, expected, queue_time, is_historical };
+                Invocation { op: next_id, kind, key, value, expected, queue_time, is_historical };
             ctx.trace(NodeEvent::Client(ClientEvent::Invoked(Box::new(invocation))));
-            number = number.wrapping_add(1);
+            next_id = next_id.wrapping_add(1);
         }
-        let route_state = self.router.begin(op, &ops, mode, ctx);
+        let route_state = self.router.begin(op_id, &ops, mode, ctx);
         self.in_flight.insert(
-            op,
+            op_id,
             InFlightOp { ops, route_state, started_at: ctx.now, request_id, follow_up },
         );
-        self.send(op, ctx);
+        self.send(op_id, ctx);
     }
 
-    fn send(&mut self, op: u32, ctx: &mut RouterContext<'_, R>) {
-        let Some(operation) = self.in_flight.get_mut(&op) else { return };
+    fn send(&mut self, op_id: u32, ctx: &mut RouterContext<'_, R>) {
+        let Some(operation) = self.in_flight.get_mut(&op_id) else { return };
         if self.router.should_abandon(operation, ctx.now) {
-            return self.give_up(op, ctx);
+            return self.give_up(op_id, ctx);
         }
-        ctx.set_timer(ClientTimer::Timeout(op).into(), self.config.timeout);
-        self.router.send(op, operation, ctx);
+        ctx.set_timer(ClientTimer::Timeout(op_id).into(), self.config.timeout);
+        self.router.send(op_id, operation, ctx);
     }
 
     fn handle_message(
@@ -241,72 +242,73 @@ impl<R: Router> Client<R> {
         message: MessageOf<R>,
         ctx: &mut RouterContext<'_, R>,
     ) {
-        let Some((op, action)) =
+        let Some((op_id, action)) =
             self.router.handle_message(from, message, &mut self.in_flight, ctx)
         else {
             return;
         };
         match action {
-            ResponseAction::Complete(outcomes) => self.complete(op, Some(&outcomes), ctx),
+            ResponseAction::Complete(outcomes) => self.complete(op_id, Some(&outcomes), ctx),
             ResponseAction::Redirect(delay) => {
-                ctx.trace(NodeEvent::Client(ClientEvent::Redirected { op }));
+                ctx.trace(NodeEvent::Client(ClientEvent::Redirected { op: op_id }));
                 match delay {
-                    None => self.send(op, ctx),
-                    Some(delay) => self.back_off(op, delay, ctx),
+                    None => self.send(op_id, ctx),
+                    Some(delay) => self.back_off(op_id, delay, ctx),
                 }
             }
-            ResponseAction::Continue => self.send(op, ctx),
-            ResponseAction::RetryAfter(delay) => self.back_off(op, delay, ctx),
+            ResponseAction::Continue => self.send(op_id, ctx),
+            ResponseAction::RetryAfter(delay) => self.back_off(op_id, delay, ctx),
         }
     }
 
-    fn back_off(&mut self, op: u32, delay: Duration, ctx: &mut RouterContext<'_, R>) {
+    fn back_off(&mut self, op_id: u32, delay: Duration, ctx: &mut RouterContext<'_, R>) {
         match R::RESEND_TIMER {
-            None => ctx.set_timer(ClientTimer::Timeout(op).into(), delay),
-            Some(resend_timer) if self.can_retry(op, ctx.now) => {
+            None => ctx.set_timer(ClientTimer::Timeout(op_id).into(), delay),
+            Some(resend_timer) if self.can_retry(op_id, ctx.now) => {
                 ctx.set_timer(resend_timer, delay);
             }
-            Some(_) => self.give_up(op, ctx),
+            Some(_) => self.give_up(op_id, ctx),
         }
     }
 
     /// Whether another full timeout fits before the deadline.
-    fn can_retry(&self, op: u32, now: Time) -> bool {
+    fn can_retry(&self, op_id: u32, now: Time) -> bool {
         let started_at =
-            self.in_flight.get(&op).map_or(Time::ZERO, |operation| operation.started_at);
+            self.in_flight.get(&op_id).map_or(Time::ZERO, |operation| operation.started_at);
         now.since(started_at) + self.config.timeout <= self.config.deadline
     }
 
-    fn handle_timeout(&mut self, op: u32, ctx: &mut RouterContext<'_, R>) {
-        if !self.in_flight.contains_key(&op) {
+    fn handle_timeout(&mut self, op_id: u32, ctx: &mut RouterContext<'_, R>) {
+        if !self.in_flight.contains_key(&op_id) {
             return;
         }
-        if !self.can_retry(op, ctx.now) {
-            self.give_up(op, ctx);
+        if !self.can_retry(op_id, ctx.now) {
+            self.give_up(op_id, ctx);
             return;
         }
-        ctx.trace(NodeEvent::Client(ClientEvent::Retried { op }));
-        if let Some(operation) = self.in_flight.get_mut(&op) {
+        ctx.trace(NodeEvent::Client(ClientEvent::Retried { op: op_id }));
+        if let Some(operation) = self.in_flight.get_mut(&op_id) {
             self.router.retry(operation, ctx);
         }
-        self.send(op, ctx);
+        self.send(op_id, ctx);
     }
 
-    fn give_up(&mut self, op: u32, ctx: &mut RouterContext<'_, R>) {
-        self.router.give_up(op, ctx);
-        self.complete(op, None, ctx);
+    fn give_up(&mut self, op_id: u32, ctx: &mut RouterContext<'_, R>) {
+        self.router.give_up(op_id, ctx);
+        self.complete(op_id, None, ctx);
     }
 
     fn complete(
         &mut self,
-        op: u32,
+        op_id: u32,
         outcomes: Option<&R::Outcomes>,
         ctx: &mut RouterContext<'_, R>,
     ) {
-        let Some(InFlightOp { ops, request_id, follow_up, .. }) = self.in_flight.remove(&op) else {
+        let Some(InFlightOp { ops, request_id, follow_up, .. }) = self.in_flight.remove(&op_id)
+        else {
             return;
         };
-        ctx.cancel_timer(ClientTimer::Timeout(op).into());
+        ctx.cancel_timer(ClientTimer::Timeout(op_id).into());
         if let Some(resend_timer) = R::RESEND_TIMER {
             ctx.cancel_timer(resend_timer);
         }
@@ -325,12 +327,12 @@ impl<R: Router> Client<R> {
         if let Some((id, reply)) = early_reply {
             ctx.reply(id, reply);
         }
-        let mut number = op;
-        for (index, part) in ops.as_ref().iter().enumerate() {
+        let mut next_id = op_id;
+        for (index, batch_op) in ops.as_ref().iter().enumerate() {
             let outcome = outcome(index);
-            self.router.record_outcome(part, &outcome);
-            ctx.trace(NodeEvent::Client(ClientEvent::Completed { op: number, outcome }));
-            number = number.wrapping_add(1);
+            self.router.record_outcome(batch_op, &outcome);
+            ctx.trace(NodeEvent::Client(ClientEvent::Completed { op: next_id, outcome }));
+            next_id = next_id.wrapping_add(1);
         }
         if let Some((id, reply)) = late_reply {
             ctx.reply(id, reply);

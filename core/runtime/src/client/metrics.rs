@@ -14,18 +14,18 @@ use shardlab_storage::{Item, Key, Value};
 struct PendingOp {
     started_at: Time,
     queue_time: Duration,
-    verb: OpKind,
+    kind: OpKind,
     is_delete: bool,
     is_historical: bool,
     key: Key,
     /// The key's newest acknowledged write when the operation started.
-    newest: Option<LatestAck>,
+    latest_ack: Option<LatestAck>,
 }
 
 #[derive(Clone, Debug)]
 pub struct CompletedOp {
     pub key: Key,
-    pub verb: OpKind,
+    pub kind: OpKind,
     /// Includes queue time; zero for a rejected operation.
     pub latency: Duration,
     /// False if the operation failed or was rejected.
@@ -61,7 +61,7 @@ pub struct ClientMetrics {
     pub staleness: Histogram,
     /// Invocation time of the first operation.
     started_at: Option<Time>,
-    overwritten: WriteHistory,
+    write_history: WriteHistory,
     pending_deletes: PendingDeletes,
     /// Keyed by client and operation ID.
     pending: BTreeMap<(NodeId, u32), PendingOp>,
@@ -79,12 +79,12 @@ impl ClientMetrics {
     ) -> Option<CompletedOp> {
         match event {
             ClientEvent::Invoked(invocation) => {
-                let Invocation { op, verb, key, value, queue_time, is_historical, .. } =
+                let Invocation { op: op_id, kind, key, value, queue_time, is_historical, .. } =
                     &**invocation;
-                let (verb, newest) = (*verb, common.ledger.latest_ack(key));
+                let (kind, latest_ack) = (*kind, common.ledger.latest_ack(key));
                 self.started_at.get_or_insert(at);
-                self.writes += u64::from(!verb.is_read());
-                let is_delete = verb == OpKind::Delete || *value == Some(Value::Tombstone);
+                self.writes += u64::from(!kind.is_read());
+                let is_delete = kind == OpKind::Delete || *value == Some(Value::Tombstone);
                 if is_delete {
                     self.pending_deletes.begin(key);
                 }
@@ -92,26 +92,26 @@ impl ClientMetrics {
                 let pending = PendingOp {
                     started_at: at,
                     queue_time: *queue_time,
-                    verb,
+                    kind,
                     is_delete,
                     is_historical,
                     key,
-                    newest,
+                    latest_ack,
                 };
-                self.pending.insert((node, *op), pending);
+                self.pending.insert((node, *op_id), pending);
             }
-            ClientEvent::Completed { op, outcome } => {
-                return self.record_completion((node, at, seq), *op, outcome, common);
+            ClientEvent::Completed { op: op_id, outcome } => {
+                return self.record_completion((node, at, seq), *op_id, outcome, common);
             }
             ClientEvent::Redirected { .. } => self.redirects += 1,
             ClientEvent::Retried { .. } => self.retries += 1,
-            ClientEvent::Rejected { verb, key } => {
+            ClientEvent::Rejected { kind, key } => {
                 self.rejected += 1;
                 self.first_rejected_seq.get_or_insert(seq);
                 common.series.bucket_mut(at).failed += 1;
                 return Some(CompletedOp {
                     key: key.clone(),
-                    verb: *verb,
+                    kind: *kind,
                     latency: Duration::ZERO,
                     is_answered: false,
                 });
@@ -124,7 +124,7 @@ impl ClientMetrics {
     pub fn record_delivery(&mut self, from: NodeId) {
         if self.writes > 0 && !self.write_reached_store {
             let mut pending = self.pending.iter().filter(|((node, _), _)| *node == from);
-            self.write_reached_store = pending.any(|(_, pending)| !pending.verb.is_read());
+            self.write_reached_store = pending.any(|(_, pending)| !pending.kind.is_read());
         }
     }
 
@@ -143,28 +143,28 @@ impl ClientMetrics {
     fn record_completion(
         &mut self,
         (node, now, seq): (NodeId, Time, u32),
-        op: u32,
+        op_id: u32,
         outcome: &Outcome,
         common: &mut CommonMetrics,
     ) -> Option<CompletedOp> {
-        let pending = self.pending.remove(&(node, op))?;
+        let pending = self.pending.remove(&(node, op_id))?;
         let latency = now.since(pending.started_at) + pending.queue_time;
         if pending.is_delete {
             self.pending_deletes
                 .end(&pending.key, matches!(outcome, Outcome::Unknown | Outcome::Committed));
         }
-        let mut missed = None;
-        let found = matches!(outcome, Outcome::Found(_) | Outcome::Absent);
+        let mut missed_write_at = None;
+        let is_read_result = matches!(outcome, Outcome::Found(_) | Outcome::Absent);
         let is_checked =
-            pending.verb == OpKind::Get && pending.newest.is_some() && !pending.is_historical;
-        self.checked_reads += u64::from(is_checked && found);
-        if outcome.is_failure(pending.verb) {
+            pending.kind == OpKind::Get && pending.latest_ack.is_some() && !pending.is_historical;
+        self.checked_reads += u64::from(is_checked && is_read_result);
+        if outcome.is_failure(pending.kind) {
             self.failed += 1;
             self.first_failed_seq.get_or_insert(seq);
             common.series.bucket_mut(now).failed += 1;
             return Some(CompletedOp {
                 key: pending.key,
-                verb: pending.verb,
+                kind: pending.kind,
                 latency,
                 is_answered: false,
             });
@@ -172,13 +172,18 @@ impl ClientMetrics {
         match outcome {
             Outcome::Written(item) => self.acknowledge(item, (pending.started_at, now), common),
             Outcome::Found(item) => {
-                missed =
-                    self.stale_since(&pending.key, Some(item), pending.newest, pending.started_at);
+                missed_write_at = self.stale_since(
+                    &pending.key,
+                    Some(item),
+                    pending.latest_ack,
+                    pending.started_at,
+                );
             }
-            Outcome::Absent if pending.verb == OpKind::Get => {
-                missed = self.stale_since(&pending.key, None, pending.newest, pending.started_at);
+            Outcome::Absent if pending.kind == OpKind::Get => {
+                missed_write_at =
+                    self.stale_since(&pending.key, None, pending.latest_ack, pending.started_at);
             }
-            Outcome::Rows(rows) => missed = self.scan_stale_since(&pending, rows, common),
+            Outcome::Rows(rows) => missed_write_at = self.scan_stale_since(&pending, rows, common),
             Outcome::Absent
             | Outcome::CasMismatch(_)
             | Outcome::Refused
@@ -187,13 +192,14 @@ impl ClientMetrics {
             | Outcome::RolledBack => {}
         }
         // A historical read contributes to staleness, but is no violation.
-        let is_stale = missed.is_some() && !pending.is_historical;
+        let is_stale = missed_write_at.is_some() && !pending.is_historical;
         if is_stale {
             self.stale_reads += 1;
             self.first_stale_read_seq.get_or_insert(seq);
         }
-        if pending.verb.is_read() {
-            let staleness = missed.map_or(Duration::ZERO, |since| pending.started_at.since(since));
+        if pending.kind.is_read() {
+            let staleness =
+                missed_write_at.map_or(Duration::ZERO, |since| pending.started_at.since(since));
             // Queue time says nothing about the read mode, so it is excluded.
             self.read_latency.add(now.since(pending.started_at));
             self.staleness.add(staleness);
@@ -205,7 +211,7 @@ impl ClientMetrics {
         bucket.wrong_results += u32::from(is_stale);
         bucket.latency_sum += latency.0;
         bucket.latency_max = bucket.latency_max.max(latency.0);
-        Some(CompletedOp { key: pending.key, verb: pending.verb, latency, is_answered: true })
+        Some(CompletedOp { key: pending.key, kind: pending.kind, latency, is_answered: true })
     }
 
     /// If a read that started at `at` missed a write, returns when that write was acknowledged.
@@ -213,19 +219,21 @@ impl ClientMetrics {
         &self,
         key: &Key,
         found: Option<&Item>,
-        newest: Option<LatestAck>,
+        latest_ack: Option<LatestAck>,
         at: Time,
     ) -> Option<Time> {
-        let (newest, overwritten) = (newest?, &self.overwritten);
+        let (latest_ack, write_history) = (latest_ack?, &self.write_history);
         match found {
-            Some(item) => overwritten.stale_since(key, item.version, newest, at),
+            Some(item) => write_history.stale_since(key, item.version, latest_ack, at),
             None if self.pending_deletes.may_be_absent(key)
-                || overwritten.explains_absence(key, (newest.last_write_start, at)) =>
+                || write_history.explains_absence(key, (latest_ack.last_write_start, at)) =>
             {
                 None
             }
-            None if newest.is_tombstone => overwritten.stale_since(key, newest.version, newest, at),
-            None => Some(overwritten.superseded_at(key, None, newest.version)),
+            None if latest_ack.is_tombstone => {
+                write_history.stale_since(key, latest_ack.version, latest_ack, at)
+            }
+            None => Some(write_history.superseded_at(key, None, latest_ack.version)),
         }
     }
 
@@ -236,15 +244,15 @@ impl ClientMetrics {
         rows: &ScanRows,
         common: &mut CommonMetrics,
     ) -> Option<Time> {
-        let OpKind::Scan(limit) = pending.verb else { return None };
+        let OpKind::Scan(limit) = pending.kind else { return None };
         let mut keys = common.ledger.keys_from(&pending.key, &|key| rows.covers(limit, key));
-        keys.retain(|key| !self.overwritten.is_written_since(key, pending.started_at));
+        keys.retain(|key| !self.write_history.is_written_since(key, pending.started_at));
         let is_known = |key| common.ledger.latest_ack(key).is_some();
         self.checked_reads += u64::from(!pending.is_historical && keys.iter().any(is_known));
-        let missed = |key| {
+        let missed_write_at = |key| {
             self.stale_since(key, rows.get(key), common.ledger.latest_ack(key), pending.started_at)
         };
-        keys.iter().filter_map(missed).min()
+        keys.iter().filter_map(missed_write_at).min()
     }
 
     pub fn acknowledge(
@@ -253,7 +261,7 @@ impl ClientMetrics {
         (started_at, now): (Time, Time),
         common: &mut CommonMetrics,
     ) {
-        self.overwritten.acknowledge(item, common.ledger.latest_ack(&item.key), started_at, now);
+        self.write_history.acknowledge(item, common.ledger.latest_ack(&item.key), started_at, now);
         common.ledger.acknowledge(item, started_at, now);
     }
 
@@ -274,7 +282,7 @@ impl ClientMetrics {
     pub fn pending_as_failed(&self, now: Time) -> impl Iterator<Item = CompletedOp> {
         self.pending.values().map(move |pending| CompletedOp {
             key: pending.key.clone(),
-            verb: pending.verb,
+            kind: pending.kind,
             latency: now.since(pending.started_at) + pending.queue_time,
             is_answered: false,
         })
@@ -288,10 +296,10 @@ impl ClientMetrics {
         timeout: Duration,
         queued_count: &dyn Fn(NodeId) -> u64,
     ) -> u64 {
-        let (mut count, mut last) = (0, None);
+        let (mut count, mut previous_client) = (0, None);
         for ((client, _), pending) in self.pending.iter() {
             if now.since(pending.started_at) + pending.queue_time > timeout {
-                count += 1 + if last.replace(client) == Some(client) {
+                count += 1 + if previous_client.replace(client) == Some(client) {
                     0
                 } else {
                     queued_count(*client)
@@ -318,10 +326,9 @@ pub fn vacuous_reason<'m>(
         "latency" | "p50" | "p99" | "p999" => {
             (sum(ClientMetrics::answered_count), "no operation was answered")
         }
-        "available" | "failed" => (
-            sum(|m| m.answered_count() + m.failed + m.rejected),
-            "no operation completed",
-        ),
+        "available" | "failed" => {
+            (sum(|m| m.answered_count() + m.failed + m.rejected), "no operation completed")
+        }
         "stale-reads" => (sum(|m| m.checked_reads), NO_CHECKED_READS),
         _ if is_read_metric(name) => (sum(|m| m.read_latency.total()), "no read was answered"),
         _ => return None,
@@ -363,8 +370,8 @@ pub fn aggregate<'m>(
         "operations" => Number::count(answered() + sum(|m| m.failed)),
         "failed" => Number::count(sum(|m| m.failed)),
         "available" => {
-            let all = answered() + unanswered();
-            Number::share(fraction_millionths(answered(), all))
+            let total = answered() + unanswered();
+            Number::fraction(fraction_millionths(answered(), total))
         }
         "shed-operations" => Number::count(sum(|m| m.rejected)),
         "stale-reads" => Number::count(sum(|m| m.stale_reads)),

@@ -49,24 +49,24 @@ pub enum ClientEvent {
     /// The operation never started: the queue was full, its deadline passed in the queue, or the
     /// router failed it fast.
     Rejected {
-        verb: OpKind,
+        kind: OpKind,
         key: Key,
     },
 }
 
 tagged!(ClientEvent {
-    0 Invoked(a),
+    0 Invoked(payload),
     1 Completed { op, outcome },
     2 Redirected { op },
     3 Retried { op },
-    4 Rejected { verb, key },
+    4 Rejected { kind, key },
 });
 
 #[derive(Clone, Debug)]
 pub struct Invocation {
     /// Client-local operation ID.
     pub op: u32,
-    pub verb: OpKind,
+    pub kind: OpKind,
     pub key: Key,
     pub value: Option<Value>,
     /// Expected value of a compare-and-swap; a tombstone if the key must be absent.
@@ -79,8 +79,8 @@ pub struct Invocation {
 
 impl Hash for Invocation {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        let Self { op, verb, key, value, expected, queue_time, is_historical: _ } = self;
-        (op, verb, key, value, expected).hash(state);
+        let Self { op, kind, key, value, expected, queue_time, is_historical: _ } = self;
+        (op, kind, key, value, expected).hash(state);
         // Zero is skipped to keep existing trace hashes stable.
         if *queue_time > Duration::ZERO {
             queue_time.hash(state);
@@ -120,7 +120,7 @@ pub enum Reply {
 
 tagged!(Reply {
     0 Accepted,
-    1 Completed(a),
+    1 Completed(payload),
 });
 
 /// The result of an operation, as observed by its client.
@@ -145,13 +145,13 @@ pub enum Outcome {
 }
 
 tagged!(Outcome {
-    0 Found(a),
+    0 Found(payload),
     1 Absent,
-    2 Written(a),
-    3 CasMismatch(a),
+    2 Written(payload),
+    3 CasMismatch(payload),
     4 Refused,
     5 Unknown,
-    6 Rows(a),
+    6 Rows(payload),
     7 Committed,
     8 RolledBack,
 });
@@ -159,8 +159,8 @@ tagged!(Outcome {
 impl Outcome {
     /// Whether the outcome counts against availability. A refused write does not.
     #[must_use]
-    pub fn is_failure(&self, verb: OpKind) -> bool {
-        matches!(self, Self::Unknown | Self::RolledBack) || *self == Self::Refused && verb.is_read()
+    pub fn is_failure(&self, kind: OpKind) -> bool {
+        matches!(self, Self::Unknown | Self::RolledBack) || *self == Self::Refused && kind.is_read()
     }
 
     /// Size on the wire.
@@ -198,7 +198,7 @@ tagged!(OpKind {
     2 Delete,
     3 Cas,
     4 Append,
-    5 Scan(a),
+    5 Scan(payload),
 });
 
 impl OpKind {

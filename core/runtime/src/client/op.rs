@@ -10,7 +10,7 @@ pub const MAX_APPEND_BYTES: usize = 100_000;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Op {
-    pub verb: OpKind,
+    pub kind: OpKind,
     pub key: Key,
     pub value: Option<Value>,
     /// Expected value of a compare-and-swap; a tombstone if the key must be absent.
@@ -20,25 +20,25 @@ pub struct Op {
 impl Op {
     #[must_use]
     pub fn get(key: Key) -> Self {
-        Self { verb: OpKind::Get, key, value: None, expected: None }
+        Self { kind: OpKind::Get, key, value: None, expected: None }
     }
 
     #[must_use]
     pub fn scan(from: Key, count: u16) -> Self {
-        Self { verb: OpKind::Scan(count), ..Self::get(from) }
+        Self { kind: OpKind::Scan(count), ..Self::get(from) }
     }
 
     /// A put, or a delete if `value` is a tombstone.
     #[must_use]
     pub fn put(key: Key, value: Value) -> Self {
-        let verb = if value == Value::Tombstone { OpKind::Delete } else { OpKind::Put };
-        Self { verb, key, value: Some(value), expected: None }
+        let kind = if value == Value::Tombstone { OpKind::Delete } else { OpKind::Put };
+        Self { kind, key, value: Some(value), expected: None }
     }
 
     /// The outcome to return if the operation cannot be applied to `current`.
     #[must_use]
     pub fn precondition_failure(&self, current: Option<&Value>) -> Option<Outcome> {
-        match self.verb {
+        match self.kind {
             OpKind::Cas => {
                 let expected = self.expected.as_ref().filter(|value| **value != Value::Tombstone);
                 (current != expected)
@@ -56,7 +56,7 @@ impl Op {
     /// The key's value after the operation; `None` for a read.
     #[must_use]
     pub fn new_value(&self, current: Option<&Value>) -> Option<Value> {
-        Some(match self.verb {
+        Some(match self.kind {
             OpKind::Get | OpKind::Scan(_) => return None,
             OpKind::Delete => Value::Tombstone,
             OpKind::Put | OpKind::Cas => self.value.clone().unwrap_or(Value::Tombstone),

@@ -23,13 +23,13 @@ enum Segment {
 
 #[derive(Clone, Debug)]
 pub struct KeyPattern {
-    parts: Vec<Segment>,
+    segments: Vec<Segment>,
     /// The tenant of each hash bucket, or 0 if the bucket spans several tenants.
     tenant_table: Vec<u16>,
 }
 
 /// Base-2 logarithm of the number of tenants.
-const DOUBLINGS: u64 = 10;
+const LOG2_TENANT_COUNT: u64 = 10;
 /// A tenant is `2^x` for a uniform `x`; the lookup table has this many buckets per unit of `x`.
 const BUCKETS_PER_DOUBLING: u64 = 1_024;
 const MIN_KEYS_FOR_TABLE: u32 = 100_000;
@@ -38,49 +38,50 @@ impl KeyPattern {
     /// Parses a pattern. The expected `key_count` decides whether a lookup table
     /// pays off.
     #[must_use]
-    pub fn new(text: &str, keys: u32) -> Self {
-        let mut parts = Vec::new();
+    pub fn new(text: &str, key_count: u32) -> Self {
+        let mut segments = Vec::new();
         let mut literal = String::new();
         let mut rest = text;
         let mut has_placeholder = false;
         while let Some((before, tail)) = rest.split_once('{') {
             let Some((name, after)) = tail.split_once('}') else { break };
             literal.push_str(before);
-            let Some(part) = parse_placeholder(name) else {
+            let Some(segment) = parse_placeholder(name) else {
                 literal.push('{');
                 rest = tail;
                 continue;
             };
             if !literal.is_empty() {
-                parts.push(Segment::Literal(core::mem::take(&mut literal)));
+                segments.push(Segment::Literal(core::mem::take(&mut literal)));
             }
-            parts.push(part);
+            segments.push(segment);
             has_placeholder = true;
             rest = after;
         }
         literal.push_str(rest);
         if !literal.is_empty() {
-            parts.push(Segment::Literal(literal));
+            segments.push(Segment::Literal(literal));
         }
         if !has_placeholder {
-            parts.push(Segment::Number(0));
+            segments.push(Segment::Number(0));
         }
-        let use_table =
-            keys >= MIN_KEYS_FOR_TABLE && parts.iter().any(|part| matches!(part, Segment::Tenant));
-        let first =
+        let use_table = key_count >= MIN_KEYS_FOR_TABLE
+            && segments.iter().any(|segment| matches!(segment, Segment::Tenant));
+        let first_tenant_of =
             |bucket: u64| (exp2((bucket * (ONE / BUCKETS_PER_DOUBLING)) as i64) >> 32) as u16;
-        let all = if use_table { 0..DOUBLINGS * BUCKETS_PER_DOUBLING + 1 } else { 0..0 };
-        let firsts: Vec<u16> = all.map(first).collect();
-        let same = |pair: &[u16]| if pair[0] == pair[1] { pair[0] } else { 0 };
-        Self { parts, tenant_table: firsts.windows(2).map(same).collect() }
+        let buckets =
+            if use_table { 0..LOG2_TENANT_COUNT * BUCKETS_PER_DOUBLING + 1 } else { 0..0 };
+        let first_tenants: Vec<u16> = buckets.map(first_tenant_of).collect();
+        let sole_tenant = |pair: &[u16]| if pair[0] == pair[1] { pair[0] } else { 0 };
+        Self { segments, tenant_table: first_tenants.windows(2).map(sole_tenant).collect() }
     }
 
     /// Appends the key to `text` as UTF-8.
     pub fn write(&self, number: u64, text: &mut Vec<u8>) {
         let hash = mix(number.wrapping_add(0x9e37_79b9_7f4a_7c15));
         let name = |shift: u32| NAMES[(hash >> shift & 15) as usize];
-        for part in &self.parts {
-            match part {
+        for segment in &self.segments {
+            match segment {
                 Segment::Literal(literal) => text.extend_from_slice(literal.as_bytes()),
                 Segment::Number(width) => write_number(text, number, *width),
                 Segment::Random => write_hex(text, hash >> 48, 4),
@@ -112,10 +113,10 @@ impl KeyPattern {
 
     /// The k-th tenant's share of keys is roughly proportional to 1/k.
     fn tenant(&self, hash: u64) -> u64 {
-        let power = hash % (DOUBLINGS * ONE);
-        match self.tenant_table.get((power / (ONE / BUCKETS_PER_DOUBLING)) as usize) {
+        let exponent = hash % (LOG2_TENANT_COUNT * ONE);
+        match self.tenant_table.get((exponent / (ONE / BUCKETS_PER_DOUBLING)) as usize) {
             Some(tenant) if *tenant > 0 => u64::from(*tenant),
-            _ => exp2(power as i64) >> 32,
+            _ => exp2(exponent as i64) >> 32,
         }
     }
 }
@@ -196,9 +197,9 @@ fn write_time(text: &mut Vec<u8>, number: u64) {
         day -= days;
         month += 1;
     }
-    let parts =
+    let segments =
         [(year, 4, b'-'), (month, 2, b'-'), (day % 31 + 1, 2, b'T'), (minute / 60, 2, b':')];
-    for (number, width, separator) in parts {
+    for (number, width, separator) in segments {
         write_number(text, number, width);
         text.push(separator);
     }
@@ -234,13 +235,13 @@ mod tests {
 
     #[test]
     fn tenants_are_skewed_and_independent_of_lookup_table() {
-        let (few, many) =
+        let (without_table, with_table) =
             (KeyPattern::new("{tenant}", 1), KeyPattern::new("{tenant}", MIN_KEYS_FOR_TABLE));
         let mut tenants = alloc::collections::BTreeMap::new();
         for number in 0..100_000 {
-            let one = few.text(number);
-            assert_eq!(one, many.text(number));
-            *tenants.entry(one).or_insert(0_u32) += 1;
+            let tenant = without_table.text(number);
+            assert_eq!(tenant, with_table.text(number));
+            *tenants.entry(tenant).or_insert(0_u32) += 1;
         }
         // log2(2)/10 of all keys are the first tenant's, log2(3/2)/10 the second's.
         assert!(tenants["t1"].abs_diff(10_000) < 500);

@@ -19,7 +19,7 @@ pub type RequestOf<R> = <<R as Router>::Process as Machine>::Request;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ClientTimer {
     /// The next operation of the workload is due.
-    Next,
+    NextOp,
     /// The operation with this ID timed out.
     Timeout(u32),
 }
@@ -81,19 +81,19 @@ pub trait Router: Clone + Debug + Sized {
     fn client_command(request: RequestOf<Self>) -> ClientCommand<Self>;
 
     /// Substitutes a supported operation for one that the store lacks.
-    fn verb(kind: OpKind) -> OpKind {
+    fn supported_kind(kind: OpKind) -> OpKind {
         kind
     }
 
     /// Generates a workload operation, incrementing `write_count` for each new value.
     fn generate_op(
         &mut self,
-        (verb, key): (OpKind, Key),
+        (kind, key): (OpKind, Key),
         workload: &Workload,
         write_count: &mut u64,
         rng: &mut Rng,
     ) -> Op {
-        let value = match verb {
+        let value = match kind {
             OpKind::Get | OpKind::Scan(_) => None,
             OpKind::Delete => Some(Value::Tombstone),
             OpKind::Put | OpKind::Cas | OpKind::Append => {
@@ -101,7 +101,7 @@ pub trait Router: Clone + Debug + Sized {
                 Some(workload.filler(rng))
             }
         };
-        Op { verb, key, value, expected: None }
+        Op { kind, key, value, expected: None }
     }
 
     /// Extends a generated operation to a batch.
@@ -118,7 +118,7 @@ pub trait Router: Clone + Debug + Sized {
     /// Creates the state that persists across the operation's retries.
     fn begin(
         &mut self,
-        op: u32,
+        op_id: u32,
         ops: &Self::Ops,
         mode: Option<Self::Mode>,
         ctx: &mut RouterContext<'_, Self>,
@@ -126,7 +126,7 @@ pub trait Router: Clone + Debug + Sized {
 
     fn send(
         &mut self,
-        op: u32,
+        op_id: u32,
         operation: &mut InFlightOp<Self>,
         ctx: &mut RouterContext<'_, Self>,
     );
@@ -158,7 +158,7 @@ pub trait Router: Clone + Debug + Sized {
         false
     }
 
-    fn give_up(&mut self, _op: u32, _ctx: &mut RouterContext<'_, Self>) {}
+    fn give_up(&mut self, _op_id: u32, _ctx: &mut RouterContext<'_, Self>) {}
 
     /// Called for each operation of a completed batch.
     fn record_outcome(&mut self, _op: &Op, _outcome: &Outcome) {}

@@ -26,7 +26,7 @@ pub struct ScanRows {
     /// The key at which the scan must resume.
     pub next: Option<Key>,
     /// The partitions that this response covers in a scatter-gather round.
-    pub parts: Vec<u32>,
+    pub partitions: Vec<u32>,
     digest: u64,
 }
 
@@ -38,14 +38,14 @@ impl Hash for ScanRows {
 
 impl ScanRows {
     #[must_use]
-    pub fn new(from: &Key, items: Vec<Item>, next: Option<Key>, parts: Vec<u32>) -> Rc<Self> {
-        let digest = StableHasher::of(&(from, &items, &next, &parts));
-        Rc::new(Self { from: from.clone(), items, next, parts, digest })
+    pub fn new(from: &Key, items: Vec<Item>, next: Option<Key>, partitions: Vec<u32>) -> Rc<Self> {
+        let digest = StableHasher::of(&(from, &items, &next, &partitions));
+        Rc::new(Self { from: from.clone(), items, next, partitions, digest })
     }
 
     #[must_use]
     pub fn bytes(&self) -> u64 {
-        8 + 2 * self.parts.len() as u64 + self.items.iter().map(Item::bytes).sum::<u64>()
+        8 + 2 * self.partitions.len() as u64 + self.items.iter().map(Item::bytes).sum::<u64>()
     }
 
     /// Whether a scan with this limit got as far as `key`, which must not precede the start key.
@@ -81,9 +81,9 @@ pub fn scan_local<T: Keyed + Borrow<Item>>(
 }
 
 /// Merges sorted items, keeping the first `count` keys.
-pub fn merge(items: &mut Vec<Item>, more: &[Item], count: u16) {
+pub fn merge(items: &mut Vec<Item>, new_items: &[Item], count: u16) {
     let count = usize::from(count);
-    for item in more {
+    for item in new_items {
         match items.binary_search_by(|it| it.key.text().cmp(item.key.text())) {
             Ok(_) => {}
             Err(index) if index < count => items.insert(index, item.clone()),
@@ -110,7 +110,7 @@ pub struct ScanCursor {
 impl ScanCursor {
     #[must_use]
     pub fn for_op(op: &Op) -> Option<Box<Self>> {
-        let OpKind::Scan(count) = op.verb else { return None };
+        let OpKind::Scan(count) = op.kind else { return None };
         let (start_key, from) = (op.key.clone(), op.key.clone());
         Some(
             Self {
@@ -140,16 +140,19 @@ impl ScanCursor {
     pub fn add_response(&mut self, rows: &ScanRows) -> Option<()> {
         (rows.from == self.from).then(|| {
             merge(&mut self.round_items, &rows.items, self.remaining);
-            self.responded.extend_from_slice(&rows.parts);
+            self.responded.extend_from_slice(&rows.partitions);
             self.responded.sort();
         })
     }
 
-    pub fn finish_round<A: From<[Outcome; 1]>>(&mut self, last: &ScanRows) -> ResponseAction<A> {
+    pub fn finish_round<A: From<[Outcome; 1]>>(
+        &mut self,
+        last_response: &ScanRows,
+    ) -> ResponseAction<A> {
         self.remaining -= self.round_items.len() as u16;
         self.found.append(&mut self.round_items);
         self.reset_round();
-        if let Some(next) = last.next.as_ref().filter(|_| self.remaining > 0) {
+        if let Some(next) = last_response.next.as_ref().filter(|_| self.remaining > 0) {
             self.from = next.clone();
             return ResponseAction::Continue;
         }

@@ -22,10 +22,10 @@ enum Message {
 }
 
 tagged!(Message {
-    0 Request(a),
-    1 Absent(a),
+    0 Request(payload),
+    1 Absent(payload),
     2 Redirect { op, immediate },
-    3 Failed(a),
+    3 Failed(payload),
 });
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -37,14 +37,14 @@ enum Timer {
 
 tagged!(Timer {
     0 Next,
-    1 Timeout(a),
+    1 Timeout(payload),
     2 Resend,
 });
 
 impl From<ClientTimer> for Timer {
     fn from(timer: ClientTimer) -> Self {
         match timer {
-            ClientTimer::Next => Self::Next,
+            ClientTimer::NextOp => Self::Next,
             ClientTimer::Timeout(op) => Self::Timeout(op),
         }
     }
@@ -110,7 +110,7 @@ impl<const SERIAL: bool> Router for TestRouter<SERIAL> {
     }
     fn client_timer(timer: Timer) -> Option<ClientTimer> {
         match timer {
-            Timer::Next => Some(ClientTimer::Next),
+            Timer::Next => Some(ClientTimer::NextOp),
             Timer::Timeout(op) => Some(ClientTimer::Timeout(op)),
             Timer::Resend => None,
         }
@@ -215,16 +215,20 @@ where
         Effect::Send { to, message } => format!("{message:?} to {}", to.0),
         Effect::SetTimer { timer, after } => format!("{timer:?} in {}ms", after.0 / 1_000),
         Effect::CancelTimer(timer) => format!("cancel {timer:?}"),
-        Effect::Reply { id, reply: Reply::Completed(outcome) } => format!("reply {} {outcome:?}", id.0),
+        Effect::Reply { id, reply: Reply::Completed(outcome) } => {
+            format!("reply {} {outcome:?}", id.0)
+        }
         Effect::Trace(NodeEvent::Client(event)) => match event {
-            ClientEvent::Invoked(invocation) if invocation.verb == OpKind::Get => {
+            ClientEvent::Invoked(invocation) if invocation.kind == OpKind::Get => {
                 format!("invoked {} {}", invocation.op, invocation.key.text())
             }
             ClientEvent::Completed { op, outcome } => format!("completed {op} {outcome:?}"),
             ClientEvent::Redirected { op } => format!("redirected {op}"),
             ClientEvent::Retried { op } => format!("retried {op}"),
             ClientEvent::Invoked(_) => String::from("invoked non-get"),
-            ClientEvent::Rejected { verb, key } => format!("rejected {} {}", verb.keyword(), key.text()),
+            ClientEvent::Rejected { kind, key } => {
+                format!("rejected {} {}", kind.keyword(), key.text())
+            }
         },
         _ => String::from("other effect"),
     }
@@ -248,14 +252,20 @@ fn retries_until_deadline() {
 fn rejects_operations_beyond_in_flight_limit() {
     let mut harness = Harness::<false>::new();
     harness.request(1, "x");
-    assert_eq!(harness.request(2, "y,z"), "invoked 2 y, invoked 3 z, Timeout(2) in 100ms, Request(2) to 0");
+    assert_eq!(
+        harness.request(2, "y,z"),
+        "invoked 2 y, invoked 3 z, Timeout(2) in 100ms, Request(2) to 0"
+    );
     assert_eq!(harness.request(3, "v,w"), "reply 3 Refused, rejected get v, rejected get w");
     let completed = "cancel Timeout(2), reply 2 Absent, completed 2 Absent, completed 3 Absent";
     assert_eq!(harness.deliver(Message::Absent(2)), completed);
     assert_eq!(harness.request(4, "w"), "invoked 4 w, Timeout(4) in 100ms, Request(4) to 0");
     // Without a resend timer, backoff is a shortened timeout.
     assert_eq!(harness.deliver(Message::Failed(1)), "Timeout(1) in 20ms");
-    assert_eq!(harness.deliver(Message::Redirect { op: 1, immediate: false }), "redirected 1, Timeout(1) in 20ms");
+    assert_eq!(
+        harness.deliver(Message::Redirect { op: 1, immediate: false }),
+        "redirected 1, Timeout(1) in 20ms"
+    );
 }
 
 #[test]
@@ -264,22 +274,29 @@ fn serial_client_queues_and_backs_off_without_retry() {
     harness.request(1, "x");
     assert_eq!(harness.request(2, "y"), "");
     let rejected = "reply 3 Refused, rejected get z";
-    assert_eq!((harness.request(3, "z").as_str(), harness.process.0.pending_count()), (rejected, 2));
+    assert_eq!(
+        (harness.request(3, "z").as_str(), harness.process.0.pending_count()),
+        (rejected, 2)
+    );
     let redirected = harness.deliver(Message::Redirect { op: 1, immediate: true });
     assert_eq!(redirected, "redirected 1, Timeout(1) in 100ms, Request(1) to 1");
-    assert_eq!(harness.deliver(Message::Redirect { op: 1, immediate: false }), "redirected 1, Resend in 20ms");
+    assert_eq!(
+        harness.deliver(Message::Redirect { op: 1, immediate: false }),
+        "redirected 1, Resend in 20ms"
+    );
     assert_eq!(harness.timer(20, Timer::Resend), "Timeout(1) in 100ms, Request(1) to 2");
     let next = "cancel Timeout(1), cancel Resend, reply 1 Absent, completed 1 Absent, \
                 invoked 2 y, Timeout(2) in 100ms, Request(2) to 0";
     assert_eq!(harness.deliver(Message::Absent(1)), next);
     // The client gives up if no further attempt fits before the deadline.
     harness.now = Time::ZERO + Duration::millis(200);
-    let gave_up = "redirected 2, cancel Timeout(2), cancel Resend, reply 2 Unknown, completed 2 Unknown";
+    let gave_up =
+        "redirected 2, cancel Timeout(2), cancel Resend, reply 2 Unknown, completed 2 Unknown";
     assert_eq!(harness.deliver(Message::Redirect { op: 2, immediate: false }), gave_up);
 }
 
 #[test]
 fn put_of_tombstone_is_delete() {
-    assert_eq!(Op::put(Key::new("x"), Value::Tombstone).verb, OpKind::Delete);
-    assert_eq!(Op::put(Key::new("x"), Value::Text("1".into())).verb, OpKind::Put);
+    assert_eq!(Op::put(Key::new("x"), Value::Tombstone).kind, OpKind::Delete);
+    assert_eq!(Op::put(Key::new("x"), Value::Text("1".into())).kind, OpKind::Put);
 }

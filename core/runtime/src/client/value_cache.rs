@@ -24,13 +24,15 @@ const MAX_PENDING: usize = 1_024;
 const MAX_READABLE_BYTES: u32 = 100;
 
 /// Pads `unique_id` to `bytes`. Never truncates, because IDs must stay unique.
-fn padded(name: &str, bytes: usize) -> String {
-    format!("{name:.<bytes$}")
+fn padded(unique_id: &str, bytes: usize) -> String {
+    format!("{unique_id:.<bytes$}")
 }
 
-fn sized_value(name: &str, workload: &Workload, rng: &mut Rng) -> Value {
-    if workload.value_bytes <= MAX_READABLE_BYTES && name.len() <= workload.value_bytes as usize {
-        Value::Text(padded(name, workload.value_bytes as usize).into())
+fn sized_value(unique_id: &str, workload: &Workload, rng: &mut Rng) -> Value {
+    if workload.value_bytes <= MAX_READABLE_BYTES
+        && unique_id.len() <= workload.value_bytes as usize
+    {
+        Value::Text(padded(unique_id, workload.value_bytes as usize).into())
     } else {
         workload.filler(rng)
     }
@@ -39,31 +41,31 @@ fn sized_value(name: &str, workload: &Workload, rng: &mut Rng) -> Value {
 impl ValueCache {
     pub fn generate_op(
         &mut self,
-        (verb, key): (OpKind, Key),
+        (kind, key): (OpKind, Key),
         workload: &Workload,
         write_count: &mut u64,
         rng: &mut Rng,
     ) -> Op {
-        if verb.is_read() {
-            return Op { verb, key, value: None, expected: None };
+        if kind.is_read() {
+            return Op { kind, key, value: None, expected: None };
         }
         *write_count += 1;
-        let name = format!("{}.{write_count}", workload.client_slot.0 + 1);
-        let (value, expected) = match verb {
+        let unique_id = format!("{}.{write_count}", workload.client_slot.0 + 1);
+        let (value, expected) = match kind {
             OpKind::Get | OpKind::Scan(_) | OpKind::Delete => (None, None),
             OpKind::Put if workload.has_explicit_size => {
-                (Some(sized_value(&name, workload, rng)), None)
+                (Some(sized_value(&unique_id, workload, rng)), None)
             }
             OpKind::Put if workload.value_bytes <= MAX_READABLE_BYTES => {
-                (Some(Value::Text(name.into())), None)
+                (Some(Value::Text(unique_id.into())), None)
             }
             OpKind::Put => (Some(workload.filler(rng)), None),
             OpKind::Cas => {
                 self.apply_pending();
                 let cached = self.values.get(&key.position()).cloned();
                 let value = match workload.has_explicit_size {
-                    true => sized_value(&name, workload, rng),
-                    false => Value::Text(name.into()),
+                    true => sized_value(&unique_id, workload, rng),
+                    false => Value::Text(unique_id.into()),
                 };
                 (Some(value), Some(cached.unwrap_or(Value::Tombstone)))
             }
@@ -71,11 +73,12 @@ impl ValueCache {
             OpKind::Append => {
                 let bytes =
                     if workload.has_explicit_size { workload.value_bytes as usize } else { 0 };
-                let name = padded(&name, bytes.min(MAX_APPEND_BYTES + 1).saturating_sub(1));
-                (Some(Value::Text(format!("{name} ").into())), None)
+                let unique_id =
+                    padded(&unique_id, bytes.min(MAX_APPEND_BYTES + 1).saturating_sub(1));
+                (Some(Value::Text(format!("{unique_id} ").into())), None)
             }
         };
-        Op { verb, key, value, expected }
+        Op { kind, key, value, expected }
     }
 
     pub fn record_outcome(&mut self, op: &Op, outcome: &Outcome) {
@@ -111,15 +114,15 @@ mod tests {
     use shardlab_base::Duration;
 
     /// The values of the first three operations of one kind.
-    fn values(verb: OpKind, explicit_size: Option<u32>) -> [Value; 3] {
+    fn values(kind: OpKind, explicit_size: Option<u32>) -> [Value; 3] {
         let workload = Workload {
             mean_interval: Duration::millis(1),
-            gets: 0,
-            puts: 0,
-            appends: 0,
-            swaps: 0,
-            scans: 0,
-            writes: WritePattern::Blind,
+            get_ppm: 0,
+            put_ppm: 0,
+            append_ppm: 0,
+            cas_ppm: 0,
+            scan_ppm: 0,
+            write_pattern: WritePattern::Blind,
             keys: KeyGenerator::new("k{n}", 1, KeyDistribution::Uniform),
             value_bytes: explicit_size.unwrap_or(DEFAULT_VALUE_BYTES),
             has_explicit_size: explicit_size.is_some(),
@@ -131,23 +134,23 @@ mod tests {
         let mut write_count = 8;
         [(); 3].map(|()| {
             let op =
-                cache.generate_op((verb, Key::new("k")), &workload, &mut write_count, &mut rng);
+                cache.generate_op((kind, Key::new("k")), &workload, &mut write_count, &mut rng);
             op.value.expect("a write has a value")
         })
     }
 
     #[test]
     fn explicit_value_size_applies_to_all_writes() {
-        for verb in [OpKind::Put, OpKind::Cas, OpKind::Append] {
+        for kind in [OpKind::Put, OpKind::Cas, OpKind::Append] {
             for bytes in [5, 6, 10, 100, 101, 10_000] {
-                let values = values(verb, Some(bytes));
-                let all = values.iter().all(|value| value.bytes() == u64::from(bytes));
-                assert!(all, "{verb:?} {bytes}: {values:?}");
+                let values = values(kind, Some(bytes));
+                let all_sized = values.iter().all(|value| value.bytes() == u64::from(bytes));
+                assert!(all_sized, "{kind:?} {bytes}: {values:?}");
                 assert!(values[0] != values[1] && values[1] != values[2], "{values:?}");
             }
         }
         // A put falls back to filler if the unique ID does not fit; an append keeps the unique ID.
-        let sizes = |verb| values(verb, Some(2)).map(|value| value.bytes());
+        let sizes = |kind| values(kind, Some(2)).map(|value| value.bytes());
         assert_eq!(sizes(OpKind::Put), [2; 3]);
         assert_eq!(sizes(OpKind::Append), [4, 5, 5]);
     }

@@ -18,12 +18,12 @@ pub const DEFAULT_VALUE_BYTES: u32 = 100;
 pub struct Workload {
     /// Mean inter-arrival time, or mean think time in a closed loop.
     pub mean_interval: Duration,
-    pub gets: u32,
-    pub puts: u32,
-    pub appends: u32,
-    pub swaps: u32,
-    pub scans: u32,
-    pub writes: WritePattern,
+    pub get_ppm: u32,
+    pub put_ppm: u32,
+    pub append_ppm: u32,
+    pub cas_ppm: u32,
+    pub scan_ppm: u32,
+    pub write_pattern: WritePattern,
     pub keys: KeyGenerator,
     pub value_bytes: u32,
     /// The scenario sets `value_bytes`. Otherwise a store may write short, readable values.
@@ -57,7 +57,7 @@ pub struct KeyGenerator {
     cumulative_weights: Rc<Vec<u64>>,
     parsed_pattern: Rc<KeyPattern>,
     /// Explicit keys, where duplicates raise a key's frequency, and their precomputed hash.
-    listed: (Rc<[Key]>, u64),
+    explicit_keys: (Rc<[Key]>, u64),
     /// The pattern's first keys, shared with the store. Only speeds up creation and comparison.
     interned: Rc<[Key]>,
 }
@@ -82,10 +82,10 @@ pub enum KeyDistribution {
 
 tagged!(KeyDistribution {
     0 Uniform,
-    1 Zipf(a),
+    1 Zipf(payload),
     2 Sequential,
     3 Hot { keys, share },
-    4 Latest(a),
+    4 Latest(payload),
 });
 
 /// Higher ranks are approximated by buckets of nearly equal weight.
@@ -126,7 +126,7 @@ impl KeyGenerator {
             distribution,
             cumulative_weights: Rc::new(cumulative_weights),
             parsed_pattern: Rc::new(KeyPattern::new(pattern, 1)),
-            listed: (Rc::default(), 0),
+            explicit_keys: (Rc::default(), 0),
             interned: Rc::default(),
         }
     }
@@ -136,22 +136,23 @@ impl KeyGenerator {
     pub fn from_list(keys: Vec<Key>, pattern: &str, distribution: KeyDistribution) -> Self {
         let count = u32::try_from(keys.len()).unwrap_or(u32::MAX);
         let hash = StableHasher::of(&keys);
-        Self { listed: (keys.into(), hash), ..Self::new(pattern, count, distribution) }
+        Self { explicit_keys: (keys.into(), hash), ..Self::new(pattern, count, distribution) }
     }
 
     /// Reuses the allocations of the longest prefix of `keys` that matches the pattern.
     #[must_use]
     pub fn with_interned(self, keys: &[Key]) -> Self {
-        let same = (0..)
+        let matching = (0..)
             .zip(keys)
             .take_while(|(number, key)| self.parsed_pattern.text(*number) == key.text());
-        Self { interned: keys[..same.count()].into(), ..self }
+        Self { interned: keys[..matching.count()].into(), ..self }
     }
 
     #[must_use]
     pub fn key(&self, number: u64) -> Key {
         let index = usize::try_from(number).ok();
-        let known = index.and_then(|i| self.listed.0.get(i).or_else(|| self.interned.get(i)));
+        let known =
+            index.and_then(|i| self.explicit_keys.0.get(i).or_else(|| self.interned.get(i)));
         known.cloned().unwrap_or_else(|| Key::new(&self.parsed_pattern.text(number)))
     }
 
@@ -167,7 +168,7 @@ impl KeyGenerator {
     /// Samples a key number.
     pub fn sample(
         &self,
-        verb: OpKind,
+        kind: OpKind,
         rng: &mut Rng,
         write_count: u64,
         client_slot: (u32, u32),
@@ -175,13 +176,13 @@ impl KeyGenerator {
         let inserted = |write_count: u64| self.insert_key_number(write_count, client_slot);
         match self.distribution {
             KeyDistribution::Uniform => rng.below(u64::from(self.count)),
-            KeyDistribution::Latest(_) if !verb.is_read() => inserted(write_count),
+            KeyDistribution::Latest(_) if !kind.is_read() => inserted(write_count),
             KeyDistribution::Latest(_) => {
-                let back = self.sample_rank(rng);
+                let recency_rank = self.sample_rank(rng);
                 // The client's own inserts are the newest, followed by the preloaded keys.
-                match write_count.checked_sub(back + 1) {
-                    Some(newer) => inserted(newer),
-                    None => u64::from(self.count) - 1 - (back - write_count),
+                match write_count.checked_sub(recency_rank + 1) {
+                    Some(write_index) => inserted(write_index),
+                    None => u64::from(self.count) - 1 - (recency_rank - write_count),
                 }
             }
             KeyDistribution::Zipf(_) => self.sample_rank(rng),
@@ -201,8 +202,9 @@ impl KeyGenerator {
     /// Samples a zero-based Zipf rank.
     fn sample_rank(&self, rng: &mut Rng) -> u64 {
         let sum = self.cumulative_weights.last().copied().unwrap_or(0);
-        let at = rng.below(sum);
-        let index = self.cumulative_weights.partition_point(|&weight| weight <= at) as u64;
+        let target_weight = rng.below(sum);
+        let index =
+            self.cumulative_weights.partition_point(|&weight| weight <= target_weight) as u64;
         let Some(bucket) = index.checked_sub(u64::from(EXACT_ZIPF_RANKS)) else { return index };
         let mut start = EXACT_ZIPF_RANKS;
         for _ in 0..bucket {
@@ -216,8 +218,8 @@ impl Hash for KeyGenerator {
     fn hash<H: Hasher>(&self, state: &mut H) {
         (&*self.pattern, self.count, self.distribution).hash(state);
         // An empty list is skipped to keep existing trace hashes stable.
-        if !self.listed.0.is_empty() {
-            self.listed.1.hash(state);
+        if !self.explicit_keys.0.is_empty() {
+            self.explicit_keys.1.hash(state);
         }
     }
 }
@@ -226,7 +228,7 @@ impl PartialEq for KeyGenerator {
     fn eq(&self, other: &Self) -> bool {
         (&self.pattern, self.count, self.distribution)
             == (&other.pattern, other.count, other.distribution)
-            && self.listed.1 == other.listed.1
+            && self.explicit_keys.1 == other.explicit_keys.1
     }
 }
 impl Eq for KeyGenerator {}
@@ -236,24 +238,25 @@ impl Hash for Workload {
     fn hash<H: Hasher>(&self, state: &mut H) {
         let Self {
             mean_interval,
-            gets,
-            puts,
-            appends,
-            swaps,
-            scans,
-            writes,
+            get_ppm,
+            put_ppm,
+            append_ppm,
+            cas_ppm,
+            scan_ppm,
+            write_pattern,
             keys,
             value_bytes,
             has_explicit_size,
             closed_loop,
             client_slot,
         } = self;
-        (mean_interval, gets, puts, appends, swaps, keys, value_bytes, client_slot).hash(state);
+        (mean_interval, get_ppm, put_ppm, append_ppm, cas_ppm, keys, value_bytes, client_slot)
+            .hash(state);
         if *has_explicit_size {
             has_explicit_size.hash(state);
         }
-        if (*scans, *writes) != (0, WritePattern::Blind) {
-            (scans, writes).hash(state);
+        if (*scan_ppm, *write_pattern) != (0, WritePattern::Blind) {
+            (scan_ppm, write_pattern).hash(state);
         }
         if *closed_loop {
             (closed_loop, 0_u8).hash(state);
@@ -267,18 +270,18 @@ impl Workload {
         let roll = rng.below(1_000_000) as u32;
         let mut cumulative = 0;
         let shares = [
-            (self.gets, OpKind::Get),
-            (self.puts, OpKind::Put),
-            (self.appends, OpKind::Append),
-            (self.swaps, OpKind::Cas),
+            (self.get_ppm, OpKind::Get),
+            (self.put_ppm, OpKind::Put),
+            (self.append_ppm, OpKind::Append),
+            (self.cas_ppm, OpKind::Cas),
         ];
-        for (share, verb) in shares {
+        for (share, kind) in shares {
             cumulative += share;
             if roll < cumulative {
-                return verb;
+                return kind;
             }
         }
-        if roll < cumulative + self.scans {
+        if roll < cumulative + self.scan_ppm {
             return OpKind::Scan(1 + rng.below(MAX_SCAN_LENGTH) as u16);
         }
         OpKind::Delete
@@ -334,14 +337,14 @@ mod tests {
         // Of 400,000 keys under 1/k^0.5 half of all operations go to the last 300,000.
         let (keys, mut rng) =
             (KeyGenerator::new("k{n}", 400_000, KeyDistribution::Zipf(500)), Rng::derive(2, 2));
-        let drawn: Vec<u64> =
+        let samples: Vec<u64> =
             (0..100_000).map(|_| keys.sample(OpKind::Put, &mut rng, 0, (0, 1))).collect();
-        let count_from = |rank: u64| drawn.iter().filter(|number| **number >= rank).count();
+        let count_from = |rank: u64| samples.iter().filter(|number| **number >= rank).count();
         assert!((49_000..51_000).contains(&count_from(100_000)), "{}", count_from(100_000));
         assert!((12_600..14_200).contains(&count_from(300_000)), "{}", count_from(300_000));
-        assert!(drawn.iter().all(|number| *number < 400_000));
-        let even = counts(KeyDistribution::Uniform);
-        assert!(even.iter().all(|count| (850..1_150).contains(count)));
+        assert!(samples.iter().all(|number| *number < 400_000));
+        let uniform = counts(KeyDistribution::Uniform);
+        assert!(uniform.iter().all(|count| (850..1_150).contains(count)));
     }
 
     #[test]

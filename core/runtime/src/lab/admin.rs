@@ -21,13 +21,19 @@ pub enum CommandGoal {
     Join(NodeId),
     Leave(NodeId),
     /// A node has this weight, in hundredths.
-    Weight(NodeId, u32),
+    Weight {
+        node: NodeId,
+        weight: u32,
+    },
     /// A range is split at the key.
     Split(Rc<str>),
     /// The range that starts at the key is merged into its predecessor.
     Merge(Rc<str>),
     /// The key's partition is on the node.
-    Move(Rc<str>, NodeId),
+    Move {
+        key: Rc<str>,
+        to: NodeId,
+    },
     /// A lab-specific command has completed.
     Lab(LabCommand),
 }

@@ -8,22 +8,22 @@ use shardlab_sim::{DiskProfile, World};
 
 /// The current state of the nodes of one cluster of lab `L`.
 #[derive(Debug)]
-pub struct ClusterView<'w, P> {
+pub struct ClusterView<'w, L> {
     world: &'w World<Process>,
     nodes: &'w NodeTable,
     cluster_index: usize,
-    lab: PhantomData<P>,
+    lab: PhantomData<L>,
 }
 
-impl<P> Clone for ClusterView<'_, P> {
+impl<L> Clone for ClusterView<'_, L> {
     fn clone(&self) -> Self {
         *self
     }
 }
 
-impl<P> Copy for ClusterView<'_, P> {}
+impl<L> Copy for ClusterView<'_, L> {}
 
-impl<'w, P: Lab> ClusterView<'w, P> {
+impl<'w, L: Lab> ClusterView<'w, L> {
     #[must_use]
     pub fn new(world: &'w World<Process>, nodes: &'w NodeTable, cluster_index: usize) -> Self {
         Self { world, nodes, cluster_index, lab: PhantomData }
@@ -56,7 +56,7 @@ impl<'w, P: Lab> ClusterView<'w, P> {
         self.nodes
     }
 
-    pub fn nodes(&self) -> impl Iterator<Item = NodeId> + use<'w, P> {
+    pub fn nodes(&self) -> impl Iterator<Item = NodeId> + use<'w, L> {
         let cluster_index = self.cluster_index;
         let members =
             (0..).zip(self.nodes.all()).filter(move |(_, entry)| entry.cluster == cluster_index);
@@ -70,24 +70,24 @@ impl<'w, P: Lab> ClusterView<'w, P> {
 
     /// Returns `None` if the node is down.
     #[must_use]
-    pub fn machine(&self, node: NodeId) -> Option<&'w P> {
-        self.world.machine(node)?.get::<P>()
+    pub fn machine(&self, node: NodeId) -> Option<&'w L> {
+        self.world.machine(node)?.get::<L>()
     }
 
     #[must_use]
-    pub fn config(&self, node: NodeId) -> Option<&'w P::Config> {
-        self.world.config(node)?.get::<P>()
+    pub fn config(&self, node: NodeId) -> Option<&'w L::Config> {
+        self.world.config(node)?.get::<L>()
     }
 
     #[must_use]
-    pub fn durable(&self, node: NodeId) -> Option<&'w P::Durable> {
-        self.world.durable(node)?.get::<P>()
+    pub fn durable(&self, node: NodeId) -> Option<&'w L::Durable> {
+        self.world.durable(node)?.get::<L>()
     }
 
     /// The state that a disk with a lying fsync has acknowledged; `None` if all of it is durable.
     #[must_use]
-    pub fn acknowledged_durable(&self, node: NodeId) -> Option<P::Durable> {
-        self.world.acknowledged_state(node)?.get::<P>().cloned()
+    pub fn acknowledged_durable(&self, node: NodeId) -> Option<L::Durable> {
+        self.world.acknowledged_state(node)?.get::<L>().cloned()
     }
 
     /// A node's monotonic clock.
@@ -103,9 +103,9 @@ impl<'w, P: Lab> ClusterView<'w, P> {
 
     /// Whether the link is partitioned in either direction.
     #[must_use]
-    pub fn are_partitioned(&self, one: NodeId, other: NodeId) -> bool {
+    pub fn are_partitioned(&self, a: NodeId, b: NodeId) -> bool {
         let network = self.world.network();
-        network.is_partitioned(one, other) || network.is_partitioned(other, one)
+        network.is_partitioned(a, b) || network.is_partitioned(b, a)
     }
 
     #[must_use]
@@ -119,25 +119,25 @@ impl<'w, P: Lab> ClusterView<'w, P> {
     }
 }
 
-impl<P> Clone for LabView<'_, P> {
+impl<L> Clone for LabView<'_, L> {
     fn clone(&self) -> Self {
         *self
     }
 }
 
-impl<P> Copy for LabView<'_, P> {}
+impl<L> Copy for LabView<'_, L> {}
 
 /// A cluster's nodes with its configuration and metrics.
 #[derive(Debug)]
-pub struct LabView<'w, P> {
-    pub cluster: ClusterView<'w, P>,
+pub struct LabView<'w, L> {
+    pub cluster: ClusterView<'w, L>,
     pub spec: &'w ClusterSpec,
     pub metrics: &'w ClusterMetrics,
 }
 
-impl<'w, P: Lab> LabView<'w, P> {
+impl<'w, L: Lab> LabView<'w, L> {
     #[must_use]
-    pub fn lab_metrics(&self) -> Option<&'w P::Metrics> {
-        self.metrics.lab.get::<P>()
+    pub fn lab_metrics(&self) -> Option<&'w L::Metrics> {
+        self.metrics.lab.get::<L>()
     }
 }

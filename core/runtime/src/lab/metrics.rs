@@ -153,10 +153,10 @@ impl RunMetrics {
         (world, nodes, cluster): (&World<Process>, &NodeTable, usize),
     ) -> bool {
         let Some(metrics) = self.clusters.get_mut(cluster) else { return false };
-        let change =
+        let result =
             monitor.observe(event, world, nodes, cluster, &mut metrics.common, &mut metrics.lab);
-        self.revision += u64::from(change.metrics_changed);
-        change.violated
+        self.revision += u64::from(result.metrics_changed);
+        result.violated
     }
 
     /// Records a message delivery to a storage node.
@@ -189,8 +189,8 @@ impl RunMetrics {
 impl ClusterMetrics {
     /// Sequence numbers of the events that best explain a metric.
     pub fn evidence(&self, name: &str) -> impl Iterator<Item = u32> + use<> {
-        let of_clients = self.client.evidence(name, &self.common).into_iter();
-        of_clients.chain([self.lab.evidence(name, &self.common)]).flatten()
+        let client_evidence = self.client.evidence(name, &self.common).into_iter();
+        client_evidence.chain([self.lab.evidence(name, &self.common)]).flatten()
     }
 
     /// Returns whether invariants must be re-evaluated.

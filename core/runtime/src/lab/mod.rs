@@ -65,9 +65,9 @@ pub enum ScriptEvent {
 }
 
 tagged!(ScriptEvent {
-    4 Loaded(a),
+    4 Loaded(payload),
     15 Explained { touched, total, tree },
-    16 Caption(a),
+    16 Caption(payload),
     17 Stopped,
 });
 
@@ -94,7 +94,7 @@ impl ScriptEvent {
         }
     }
 
-    fn mark(&self) -> TimelineMarker {
+    fn marker(&self) -> TimelineMarker {
         match self {
             Self::Loaded(_) => TimelineMarker::Hidden,
             Self::Explained { .. } | Self::Caption(_) | Self::Stopped => TimelineMarker::Plain,

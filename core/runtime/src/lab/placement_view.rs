@@ -72,10 +72,10 @@ pub struct KeyLocation {
 impl KeyLocation {
     #[must_use]
     pub fn from_placement(placement: &PlacementMap, key: &str, owners: Vec<String>) -> Self {
-        let spot = HashedKey::new(key.as_bytes());
+        let hashed_key = HashedKey::new(key.as_bytes());
         Self {
-            position: explain::locate(placement, spot),
-            steps: explain::lookup_steps(placement, spot),
+            position: explain::locate(placement, hashed_key),
+            steps: explain::lookup_steps(placement, hashed_key),
             owners,
         }
     }

@@ -152,7 +152,7 @@ impl ReadCost {
                 TimerRole::Round => self.begin_step(event, 0, true),
                 TimerRole::Other => self.begin_step(event, 0, false),
             },
-            SimEventKind::Traced(note) if note.starts_periodic_round() => {
+            SimEventKind::Traced(traced) if traced.starts_periodic_round() => {
                 self.step = CurrentStep { seq: event.cause, share: 0, is_periodic: true };
             }
             SimEventKind::Traced(_)
@@ -173,9 +173,9 @@ impl ReadCost {
 
     /// Returns a message's read share and whether it propagates.
     fn attribute(&mut self, event: &Event<Process>, to: NodeId, message: &Message) -> (u32, bool) {
-        let same = self.step.seq == event.cause;
-        let inherited = if same { self.step.share } else { 0 };
-        let is_periodic = same && self.step.is_periodic;
+        let is_current_step = self.step.seq == event.cause;
+        let inherited = if is_current_step { self.step.share } else { 0 };
+        let is_periodic = is_current_step && self.step.is_periodic;
         match message.role() {
             MessageRole::Other => (0, false),
             MessageRole::Request { op, is_read, propagates } => {
@@ -200,9 +200,9 @@ impl ReadCost {
     }
 
     fn record_request(&mut self, client: NodeId, op: u32, is_read: bool) -> u32 {
-        let (calls, highest) = self.calls.entry(client).or_default();
+        let (calls, max_op_id) = self.calls.entry(client).or_default();
         // An ID repeats on a retry, or after a client restart.
-        if op <= *highest
+        if op <= *max_op_id
             && let Some(call) = calls.iter_mut().rev().find(|call| call.op == op)
         {
             (call.is_read, call.answered) = (is_read, false);
@@ -213,7 +213,7 @@ impl ReadCost {
             {
                 calls.pop_front();
             }
-            *highest = op.max(*highest);
+            *max_op_id = op.max(*max_op_id);
             calls.push_back(Call { op, is_read, answered: false });
         }
         if is_read { FULL_SHARE } else { 0 }

@@ -1,11 +1,11 @@
 //! The set of labs that a scenario can use.
 
-use crate::scenario::aliases;
 use super::{
     CommonConfig, Invariant, InvariantRef, Lab, LabCommand, LabInfo, LabMetrics, MetricsCollector,
     OperationMode, Setup, Spec,
 };
 use crate::client;
+use crate::scenario::alias_entry;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::fmt;
@@ -23,8 +23,8 @@ type Parser<T> = fn(&str, &mut Reader<'_, '_>) -> ParseResult<T>;
 pub struct Registration {
     pub(crate) info: &'static LabInfo,
     pub(crate) parse_cluster: Parser<(Spec, CommonConfig)>,
-    pub(crate) complete: fn(&[&str]) -> Vec<KeywordDoc>,
-    declares: fn(&str) -> bool,
+    pub(crate) completions: fn(&[&str]) -> Vec<KeywordDoc>,
+    declares_cluster: fn(&str) -> bool,
     parse_command: Parser<(Vec<String>, LabCommand)>,
     parse_mode: fn(&mut Reader<'_, '_>) -> ParseResult<OperationMode>,
     chapters: fn() -> Vec<ReferenceSection>,
@@ -39,23 +39,25 @@ impl Registration {
     pub const fn of<L: Lab>() -> Self {
         Self {
             info: L::INFO,
-            parse_cluster: |word, reader| {
-                L::Spec::parse(word, reader).map(|(spec, common)| (Spec::new::<L>(spec), common))
+            parse_cluster: |keyword, reader| {
+                L::Spec::parse(keyword, reader).map(|(spec, common)| (Spec::new::<L>(spec), common))
             },
-            complete: L::Spec::completions,
-            declares: L::Spec::declares_cluster,
-            parse_command: |word, reader| {
-                L::Spec::parse_command(word, reader)
-                    .map(|(nodes, command)| (nodes, LabCommand::new::<L>(command)))
+            completions: L::Spec::completions,
+            declares_cluster: L::Spec::declares_cluster,
+            parse_command: |keyword, reader| {
+                L::Spec::parse_command(keyword, reader)
+                    .map(|(nodes, lab_command)| (nodes, LabCommand::new::<L>(lab_command)))
             },
             parse_mode: |reader| L::Spec::parse_mode(reader).map(OperationMode::new::<L>),
             chapters: L::Spec::chapters,
-            bugs: || L::BUGS.iter().map(|(_, word, description)| (*word, *description)).collect(),
-            invariant: |word| L::Invariant::from_keyword(word).map(InvariantRef::new::<L>),
-            metric: |word, clusters, now| {
+            bugs: || {
+                L::BUGS.iter().map(|(_, keyword, description)| (*keyword, *description)).collect()
+            },
+            invariant: |keyword| L::Invariant::from_keyword(keyword).map(InvariantRef::new::<L>),
+            metric: |keyword, clusters, now| {
                 let lab_metrics = clusters.iter().filter_map(|metrics| metrics.get::<L>());
                 lab_metrics.clone().next()?;
-                L::Metrics::aggregate(word, &lab_metrics, now)
+                L::Metrics::aggregate(keyword, &lab_metrics, now)
             },
         }
     }
@@ -77,8 +79,8 @@ impl PartialEq for Registration {
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct Registry(&'static [&'static Registration]);
 
-fn defines(keywords: &[KeywordDoc], word: &str) -> bool {
-    keywords.iter().any(|(known, _)| *known == word)
+fn defines(keywords: &[KeywordDoc], keyword: &str) -> bool {
+    keywords.iter().any(|(known, _)| *known == keyword)
 }
 
 impl Registry {
@@ -108,41 +110,43 @@ impl Registry {
 
     /// Looks a planted bug up by keyword or legacy alias.
     #[must_use]
-    pub fn bug(self, word: &str) -> Option<Bug> {
-        self.bugs().find(|(known, _)| *known == aliases::resolve(aliases::BUGS, word)).map(|(known, _)| Bug(known))
+    pub fn bug(self, keyword: &str) -> Option<Bug> {
+        self.bugs()
+            .find(|(known, _)| *known == alias_entry::resolve(alias_entry::BUGS, keyword))
+            .map(|(known, _)| Bug(known))
     }
 
     /// Looks an invariant up by keyword.
     #[must_use]
-    pub fn invariant(self, word: &str) -> Option<InvariantRef> {
+    pub fn invariant(self, keyword: &str) -> Option<InvariantRef> {
         let client_invariant =
-            client::invariants::ClientInvariant::from_keyword(word).map(InvariantRef::client);
-        client_invariant.or_else(|| self.iter().find_map(|lab| (lab.invariant)(word)))
+            client::invariants::ClientInvariant::from_keyword(keyword).map(InvariantRef::client);
+        client_invariant.or_else(|| self.iter().find_map(|lab| (lab.invariant)(keyword)))
     }
 
     /// The lab whose cluster statement starts with `keyword`.
-    pub(crate) fn declared_by(self, word: &str) -> Option<&'static Registration> {
-        self.iter().find(|lab| (lab.declares)(word))
+    pub(crate) fn declared_by(self, keyword: &str) -> Option<&'static Registration> {
+        self.iter().find(|lab| (lab.declares_cluster)(keyword))
     }
 
-    pub(crate) fn declares_cluster(self, word: &str) -> bool {
-        self.declared_by(word).is_some()
+    pub(crate) fn declares_cluster(self, keyword: &str) -> bool {
+        self.declared_by(keyword).is_some()
     }
 
     /// The first lab that defines a metric.
-    pub(crate) fn metric_owner(self, word: &str) -> Option<&'static LabInfo> {
-        self.iter().map(|lab| lab.info).find(|info| defines(info.metrics, word))
+    pub(crate) fn metric_owner(self, keyword: &str) -> Option<&'static LabInfo> {
+        self.iter().map(|lab| lab.info).find(|info| defines(info.metrics, keyword))
     }
 
     /// Aggregates a metric over the clusters of the first lab that reports it.
     pub(crate) fn metric<'a>(
         self,
-        word: &str,
+        keyword: &str,
         clusters: impl Iterator<Item = &'a LabMetrics>,
         now: Time,
     ) -> Option<Number> {
         let clusters: SmallVec<[_; 4]> = clusters.collect();
-        self.iter().find_map(|lab| (lab.metric)(word, &clusters, now))
+        self.iter().find_map(|lab| (lab.metric)(keyword, &clusters, now))
     }
 
     /// The labs' chapters of the language reference.
@@ -157,10 +161,12 @@ impl Registry {
     ) -> ParseResult<Option<(&'static str, Vec<String>, LabCommand)>> {
         let next = reader.peek_text();
         for lab in self.iter() {
-            if let Some((word, _)) = lab.info.commands.iter().find(|(word, _)| *word == next) {
+            if let Some((keyword, _)) =
+                lab.info.commands.iter().find(|(keyword, _)| *keyword == next)
+            {
                 reader.next_token();
-                let (nodes, command) = (lab.parse_command)(word, reader)?;
-                return Ok(Some((word, nodes, command)));
+                let (nodes, lab_command) = (lab.parse_command)(keyword, reader)?;
+                return Ok(Some((keyword, nodes, lab_command)));
             }
         }
         Ok(None)
@@ -188,6 +194,6 @@ impl Bug {
     /// The typed bug, if lab `L` defines it.
     #[must_use]
     pub fn get<L: Lab>(self) -> Option<L::Bug> {
-        L::BUGS.iter().find(|(_, word, _)| *word == self.0).map(|(bug, ..)| *bug)
+        L::BUGS.iter().find(|(_, keyword, _)| *keyword == self.0).map(|(bug, ..)| *bug)
     }
 }

@@ -76,12 +76,12 @@ impl CommonConfig {
 
     /// Parses a `timeout` or `deadline` option; returns false if neither is next.
     pub fn parse_timeout(&mut self, reader: &mut Reader<'_, '_>) -> ParseResult<bool> {
-        let (wait, deadline) = &mut self.timeout;
+        let (timeout, deadline) = &mut self.timeout;
         match reader.peek_text() {
             "timeout" => {
                 reader.next_token();
-                *wait = reader.duration("a client timeout per attempt")?;
-                *deadline = (*deadline).max(*wait);
+                *timeout = reader.duration("a client timeout per attempt")?;
+                *deadline = (*deadline).max(*timeout);
             }
             "deadline" => {
                 reader.next_token();
@@ -100,13 +100,19 @@ pub enum TopologyChange {
     /// A simulated node receives an `AdminCommand` separately.
     Leave(Rc<str>),
     /// In hundredths. A simulated node receives an `AdminCommand` separately.
-    Weight(Rc<str>, u32),
+    Weight {
+        node: Rc<str>,
+        weight: u32,
+    },
     /// Splits a range at the key.
     Split(Rc<str>),
     /// Merges the range that starts at the key into its predecessor.
     Merge(Rc<str>),
     /// Moves a key's partition to the named node.
-    Move(Rc<str>, Rc<str>),
+    Move {
+        key: Rc<str>,
+        to: Rc<str>,
+    },
 }
 
 /// Scenario features that can make wall clocks matter.
@@ -153,7 +159,7 @@ pub trait BuildContext {
     /// The planted bugs that the scenario enables.
     fn bugs(&self) -> &[Bug];
     /// Observer to notify of long work that cannot be split into steps.
-    fn watch(&self) -> BudgetRef;
+    fn budget(&self) -> BudgetRef;
     /// The node of the cluster with that short name.
     fn find(&self, short_name: &str) -> Option<NodeId>;
     fn nodes_with_role(&self, role: Role) -> Vec<NodeId>;

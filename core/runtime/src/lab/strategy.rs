@@ -76,8 +76,8 @@ pub fn from_keyword(keyword: &str) -> Option<Strategy> {
         "multiprobe" => Strategy::MultiProbe { probes: 21 },
         "bounded" => Strategy::Bounded { vnodes: 128, slack_percent: 25 },
         "anchor" => Strategy::Anchor { capacity: 0 },
-        "slots" => Strategy::Slots { count: 16_384, slotting: SlotHash::Redis },
-        "logical" => Strategy::Slots { count: 1_000, slotting: SlotHash::Even },
+        "slots" => Strategy::Slots { count: 16_384, slot_hash: SlotHash::Redis },
+        "logical" => Strategy::Slots { count: 1_000, slot_hash: SlotHash::Even },
         "range" => {
             Strategy::Range { splits: Rc::from([]), ranges_per_node: 1, split_threshold: None }
         }
@@ -92,61 +92,68 @@ pub fn from_keyword(keyword: &str) -> Option<Strategy> {
     })
 }
 
-fn parse_keyword_option(reader: &mut Reader<'_, '_>, spec: &mut CommonConfig) -> ParseResult<bool> {
+fn parse_keyword_option(
+    reader: &mut Reader<'_, '_>,
+    config: &mut CommonConfig,
+) -> ParseResult<bool> {
     let is_explicit_point = reader.peek_second().is_some_and(|token| token.raw == "at");
     if is_explicit_point
-        && matches!(spec.strategy, Strategy::Ring { space: HashSpace::Wide(_), .. })
+        && matches!(config.strategy, Strategy::Ring { space: HashSpace::Hash64(_), .. })
     {
-        spec.strategy = Strategy::ManualRing { points: Rc::from([]) };
+        config.strategy = Strategy::ManualRing { points: Rc::from([]) };
     }
-    match (&mut spec.strategy, reader.peek_text()) {
+    match (&mut config.strategy, reader.peek_text()) {
         (Strategy::ManualRing { points }, _) if is_explicit_point => {
             let name = Rc::<str>::from(reader.word("a node name")?);
             reader.accept("at");
             let share = reader.fraction("a ring position")?;
-            let mut all = points.to_vec();
-            all.push((
+            let mut updated = points.to_vec();
+            updated.push((
                 name,
                 ((u128::from(share) << 64) / 1_000_000).min(u128::from(u64::MAX)) as u64,
             ));
-            if all.len() > MAX_VALUES {
+            if updated.len() > MAX_VALUES {
                 return reader.fail(format!("too many ring points; the limit is {MAX_VALUES}"));
             }
-            *points = all.into();
+            *points = updated.into();
         }
         (
-            Strategy::Ring { space: circle @ (HashSpace::Wide(_) | HashSpace::Short(_)), .. },
+            Strategy::Ring {
+                space: hash_space @ (HashSpace::Hash64(_) | HashSpace::Hash32(_)),
+                ..
+            },
             "hash",
         ) => {
             reader.next_token();
             let known: Vec<(&str, &str)> =
-                HashFunction::ALL.iter().map(|family| (family.name(), "")).collect();
+                HashFunction::ALL.iter().map(|hash_function| (hash_function.name(), "")).collect();
             let Some(token) = reader.next_token() else {
                 return reader.expected_next("a hash function, such as `murmur3`");
             };
-            let Some(family) = HashFunction::from_name(token.raw) else {
+            let Some(hash_function) = HashFunction::from_name(token.raw) else {
                 return reader.unknown("hash function", token, &known);
             };
-            *circle = match circle {
-                HashSpace::Short(_) => HashSpace::Short(family),
-                _ => HashSpace::Wide(family),
+            *hash_space = match hash_space {
+                HashSpace::Hash32(_) => HashSpace::Hash32(hash_function),
+                _ => HashSpace::Hash64(hash_function),
             };
         }
-        (Strategy::Ring { space: circle @ HashSpace::Cassandra, .. }, "random") => {
+        (Strategy::Ring { space: hash_space @ HashSpace::Cassandra, .. }, "random") => {
             reader.next_token();
-            *circle = HashSpace::Random;
+            *hash_space = HashSpace::CassandraRandom;
         }
         (Strategy::Range { splits, .. }, "split") => {
             reader.next_token();
             reader.accept("at");
-            let mut found: Vec<Rc<str>> = Vec::new();
+            let mut parsed: Vec<Rc<str>> = Vec::new();
             while reader.peek().is_some_and(|token| token.raw != ",") {
-                found.push(reader.text("a key, such as \"m\"")?.into());
-                if found.len() > MAX_VALUES {
-                    return reader.fail(format!("too many split points; the limit is {MAX_VALUES}"));
+                parsed.push(reader.text("a key, such as \"m\"")?.into());
+                if parsed.len() > MAX_VALUES {
+                    return reader
+                        .fail(format!("too many split points; the limit is {MAX_VALUES}"));
                 }
             }
-            *splits = found.into();
+            *splits = parsed.into();
         }
         (Strategy::Range { split_threshold: max_keys, .. }, "at") => {
             reader.next_token();
@@ -160,22 +167,25 @@ fn parse_keyword_option(reader: &mut Reader<'_, '_>, spec: &mut CommonConfig) ->
                 return reader.expected_next("`on` and a node name, as in `eu on n1`");
             }
             let node = Rc::<str>::from(reader.word("a node name")?);
-            let mut all = values.to_vec();
-            all.push((value, node));
-            if all.len() > MAX_VALUES {
+            let mut updated = values.to_vec();
+            updated.push((value, node));
+            if updated.len() > MAX_VALUES {
                 return reader.fail(format!("too many list values; the limit is {MAX_VALUES}"));
             }
-            *values = all.into();
+            *values = updated.into();
         }
         (Strategy::Layered { levels }, _) if !starts_with_digit(reader) => {
             let level = parse_level(reader, levels.len() as u32)?;
-            let mut all = levels.to_vec();
-            all.push(level);
-            let count = all.iter().fold(1_u32, |count, level| count.saturating_mul(level.len()));
+            let mut updated = levels.to_vec();
+            updated.push(level);
+            let count =
+                updated.iter().fold(1_u32, |count, level| count.saturating_mul(level.len()));
             if count > MAX_PARTITIONS {
-                return reader.fail(format!("too many partitions across all levels; the limit is {MAX_PARTITIONS}"));
+                return reader.fail(format!(
+                    "too many partitions across all levels; the limit is {MAX_PARTITIONS}"
+                ));
             }
-            *levels = all.into();
+            *levels = updated.into();
         }
         _ => return Ok(false),
     }
@@ -193,22 +203,23 @@ fn parse_level(reader: &mut Reader<'_, '_>, part: u32) -> ParseResult<PartitionL
     let column = Rc::<str>::from(reader.word("a column name")?);
     let method = reader.word("`by`, `from` or `hash`")?;
     let values = |reader: &mut Reader<'_, '_>| -> ParseResult<Rc<[Rc<str>]>> {
-        let mut found: Vec<Rc<str>> = Vec::new();
+        let mut parsed: Vec<Rc<str>> = Vec::new();
         while reader.peek().is_some_and(|token| token.raw != ",") {
-            found.push(reader.text("a value")?.into());
+            parsed.push(reader.text("a value")?.into());
         }
-        if found.is_empty() || found.len() > MAX_VALUES {
-            return reader.fail(format!("expected 1 to {MAX_VALUES} values, found {}", found.len()));
+        if parsed.is_empty() || parsed.len() > MAX_VALUES {
+            return reader
+                .fail(format!("expected 1 to {MAX_VALUES} values, found {}", parsed.len()));
         }
-        Ok(found.into())
+        Ok(parsed.into())
     };
     let method = match method {
-        "by" => PartitionMethod::Values(values(reader)?),
+        "by" => PartitionMethod::List(values(reader)?),
         "from" => {
             let mut sorted = values(reader)?.to_vec();
             sorted.sort();
             sorted.dedup();
-            PartitionMethod::From(sorted.into())
+            PartitionMethod::Range(sorted.into())
         }
         "hash" => {
             reader.accept("into");
@@ -218,8 +229,8 @@ fn parse_level(reader: &mut Reader<'_, '_>, part: u32) -> ParseResult<PartitionL
             return reader.fail_not_one_of(other, &["by", "from", "hash"]);
         }
     };
-    let whole = &*column == "key";
-    Ok(PartitionLevel { column, part: (!whole).then_some(part), method })
+    let is_whole_key = &*column == "key";
+    Ok(PartitionLevel { column, part: (!is_whole_key).then_some(part), method })
 }
 
 /// Effectively unbounded: each option checks its own range.
@@ -228,68 +239,79 @@ const MAX_COUNT: u64 = 1 << 40;
 /// Parses an option that starts with a number, such as `10 nodes` or `150 vnodes`.
 fn parse_numeric_option(
     reader: &mut Reader<'_, '_>,
-    spec: &mut CommonConfig,
+    config: &mut CommonConfig,
     is_simulated: bool,
 ) -> ParseResult<()> {
     if reader.peek_text().ends_with('%') {
         let share = reader.fraction("the allowed load above the mean")?;
-        return match (&mut spec.strategy, reader.accept("over")) {
+        return match (&mut config.strategy, reader.accept("over")) {
             (Strategy::Bounded { slack_percent, .. }, true) => {
                 *slack_percent = (share / 10_000).max(1);
                 Ok(())
             }
-            _ => reader.fail(String::from("a percentage is only valid as the load bound of `bounded`, as in `25% over`")),
+            _ => reader.fail(String::from(
+                "a percentage is only valid as the load bound of `bounded`, as in `25% over`",
+            )),
         };
     }
     let count = reader.count("a number of nodes, vnodes or replicas", 0, MAX_COUNT)?;
     let option = reader.peek_text();
-    let limits = |low: u64, high: u64| match count {
+    let check_range = |low: u64, high: u64| match count {
         n if (low..=high).contains(&n) => Ok(n as u32),
         _ => Err(format!("expected {low} to {high} {option}, found {count}")),
     };
-    let result = match (option, &mut spec.strategy) {
-        ("nodes" | "node", _) => limits(1, MAX_NODES).map(|n| spec.nodes = n),
+    let result = match (option, &mut config.strategy) {
+        ("nodes" | "node", _) => check_range(1, MAX_NODES).map(|n| config.nodes = n),
         ("replicas" | "replica" | "copies", _) if is_simulated => {
-            limits(1, 8).map(|n| spec.replicas = n)
+            check_range(1, 8).map(|n| config.replicas = n)
         }
         (
             "vnodes" | "vnode",
             Strategy::Ring {
                 vnodes,
-                space: HashSpace::Wide(_) | HashSpace::Short(_) | HashSpace::Md5,
+                space: HashSpace::Hash64(_) | HashSpace::Hash32(_) | HashSpace::Md5,
             }
             | Strategy::Bounded { vnodes, .. },
-        ) => limits(1, MAX_VNODES).map(|n| *vnodes = n),
+        ) => check_range(1, MAX_VNODES).map(|n| *vnodes = n),
         (
             "bits",
-            Strategy::Ring { space: circle @ (HashSpace::Wide(_) | HashSpace::Short(_)), .. },
+            Strategy::Ring {
+                space: hash_space @ (HashSpace::Hash64(_) | HashSpace::Hash32(_)),
+                ..
+            },
         ) => {
-            match (count, *circle) {
-                (32, HashSpace::Wide(family)) => *circle = HashSpace::Short(family),
-                (64, HashSpace::Short(family)) => *circle = HashSpace::Wide(family),
+            match (count, *hash_space) {
+                (32, HashSpace::Hash64(hash_function)) => {
+                    *hash_space = HashSpace::Hash32(hash_function)
+                }
+                (64, HashSpace::Hash32(hash_function)) => {
+                    *hash_space = HashSpace::Hash64(hash_function)
+                }
                 (32 | 64, _) => {}
                 _ => return reader.fail(format!("expected 32 or 64 bits, found {count}")),
             }
             Ok(())
         }
         ("slots", Strategy::Maglev { size }) => {
-            limits(7, if is_simulated { MAX_SIMULATED_MAGLEV_SIZE } else { MAX_MAGLEV_SIZE })
+            check_range(7, if is_simulated { MAX_SIMULATED_MAGLEV_SIZE } else { MAX_MAGLEV_SIZE })
                 .map(|n| *size = n)
         }
         ("slots" | "shards", Strategy::Slots { count, .. }) => {
-            limits(1, MAX_SLOTS).map(|n| *count = n)
+            check_range(1, MAX_SLOTS).map(|n| *count = n)
         }
-        ("probes", Strategy::MultiProbe { probes }) => limits(1, 1_000).map(|n| *probes = n),
-        ("children", Strategy::Skeleton { fanout }) => limits(2, 64).map(|n| *fanout = n),
-        ("buckets", Strategy::Anchor { capacity }) => limits(1, 65_536).map(|n| *capacity = n),
+        ("probes", Strategy::MultiProbe { probes }) => check_range(1, 1_000).map(|n| *probes = n),
+        ("children", Strategy::Skeleton { fanout }) => check_range(2, 64).map(|n| *fanout = n),
+        ("buckets", Strategy::Anchor { capacity }) => check_range(1, 65_536).map(|n| *capacity = n),
         ("ranges", Strategy::Range { ranges_per_node, .. }) => {
-            let result = limits(1, 1_000).map(|n| *ranges_per_node = n);
+            let result = check_range(1, 1_000).map(|n| *ranges_per_node = n);
             if reader.peek_second().is_some_and(|token| token.raw == "each") {
                 reader.next_token();
             }
             result
         }
-        ("vnodes" | "vnode", _) => Err(String::from("`vnodes` applies only to `ring`, `md5ring` and `bounded`")),
+        ("vnodes" | "vnode", _) => {
+            Err(String::from("`vnodes` applies only to `ring`, `md5ring` and `bounded`"))
+        }
         ("replicas" | "replica" | "copies", _) => {
             let message = "`replicas` requires a simulated cluster; a placement analysis assigns \
              each key to one node";
@@ -311,7 +333,7 @@ fn parse_numeric_option(
 /// A strategy's options, for error messages.
 fn option_hint(strategy: &Strategy, is_simulated: bool) -> String {
     let options = match strategy {
-        Strategy::Ring { space: HashSpace::Wide(_) | HashSpace::Short(_), .. } => {
+        Strategy::Ring { space: HashSpace::Hash64(_) | HashSpace::Hash32(_), .. } => {
             "nodes, vnodes, 32 bits, hash murmur3"
         }
         Strategy::Bounded { .. } => "nodes, vnodes, 25% over",
@@ -331,17 +353,17 @@ fn option_hint(strategy: &Strategy, is_simulated: bool) -> String {
 }
 
 /// Applies defaults and checks that depend on several options.
-fn finalize(reader: &mut Reader<'_, '_>, spec: &mut CommonConfig) -> ParseResult<()> {
-    let points = match &mut spec.strategy {
+fn finalize(reader: &mut Reader<'_, '_>, config: &mut CommonConfig) -> ParseResult<()> {
+    let points_per_node = match &mut config.strategy {
         Strategy::Ring {
             vnodes,
-            space: HashSpace::Wide(_) | HashSpace::Short(_) | HashSpace::Md5,
+            space: HashSpace::Hash64(_) | HashSpace::Hash32(_) | HashSpace::Md5,
         }
         | Strategy::Bounded { vnodes, .. } => u64::from(*vnodes),
         Strategy::Anchor { capacity } => {
             // By default, leave room for the cluster to double.
-            if *capacity < spec.nodes {
-                *capacity = spec.nodes * 2;
+            if *capacity < config.nodes {
+                *capacity = config.nodes * 2;
             }
             1
         }
@@ -353,8 +375,10 @@ fn finalize(reader: &mut Reader<'_, '_>, spec: &mut CommonConfig) -> ParseResult
         }
         _ => 1,
     };
-    if u64::from(spec.nodes) * points > MAX_RING_POINTS {
-        return reader.fail(format!("too many ring points across all nodes; the limit is {MAX_RING_POINTS}"));
+    if u64::from(config.nodes) * points_per_node > MAX_RING_POINTS {
+        return reader.fail(format!(
+            "too many ring points across all nodes; the limit is {MAX_RING_POINTS}"
+        ));
     }
     Ok(())
 }

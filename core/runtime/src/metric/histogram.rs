@@ -12,18 +12,18 @@ use shardlab_base::Duration;
 pub struct Histogram {
     counts: Vec<u32>,
     total: u64,
-    sum: u64,
+    sum_micros: u64,
     max_micros: u64,
 }
 
 const SUB_BUCKET_BITS: u32 = 5;
 
 fn bucket_index(micros: u64) -> usize {
-    let top = 63 - (micros | 1).leading_zeros();
-    if top < SUB_BUCKET_BITS {
+    let highest_bit = 63 - (micros | 1).leading_zeros();
+    if highest_bit < SUB_BUCKET_BITS {
         return micros as usize;
     }
-    let shift = top - SUB_BUCKET_BITS;
+    let shift = highest_bit - SUB_BUCKET_BITS;
     ((u64::from(shift + 1) << SUB_BUCKET_BITS) + ((micros >> shift) & ((1 << SUB_BUCKET_BITS) - 1)))
         as usize
 }
@@ -46,7 +46,7 @@ impl Histogram {
         }
         self.counts[index] += 1;
         self.total += 1;
-        self.sum += duration.0;
+        self.sum_micros += duration.0;
         self.max_micros = self.max_micros.max(duration.0);
     }
 
@@ -59,16 +59,16 @@ impl Histogram {
     /// Zero if empty.
     #[must_use]
     pub fn mean(&self) -> Duration {
-        Duration(self.sum.checked_div(self.total).unwrap_or(0))
+        Duration(self.sum_micros.checked_div(self.total).unwrap_or(0))
     }
 
     /// The upper bound and cumulative count of each non-empty bucket.
     pub fn cumulative_counts(&self) -> impl Iterator<Item = (Duration, u64)> {
-        let mut seen = 0;
+        let mut cumulative = 0;
         let buckets = self.counts.iter().enumerate().filter(|(_, count)| **count > 0);
         buckets.map(move |(index, count)| {
-            seen += u64::from(*count);
-            (Duration(bucket_upper_bound(index).min(self.max_micros)), seen)
+            cumulative += u64::from(*count);
+            (Duration(bucket_upper_bound(index).min(self.max_micros)), cumulative)
         })
     }
 
@@ -76,10 +76,10 @@ impl Histogram {
     #[must_use]
     pub fn quantile(&self, per_mille: u64) -> Duration {
         let rank = (self.total * per_mille).div_ceil(1_000).max(1);
-        let mut seen = 0;
+        let mut cumulative = 0;
         for (index, count) in self.counts.iter().enumerate() {
-            seen += u64::from(*count);
-            if seen >= rank {
+            cumulative += u64::from(*count);
+            if cumulative >= rank {
                 return Duration(bucket_upper_bound(index).min(self.max_micros));
             }
         }
@@ -98,22 +98,22 @@ mod tests {
             histogram.add(Duration(micros));
         }
         for (per_mille, expected) in [(500, 50_000.0), (990, 99_000.0), (999, 99_900.0)] {
-            let got = histogram.quantile(per_mille).0 as f64;
-            assert!((got / expected - 1.0).abs() < 0.035, "{per_mille}: {got}");
+            let actual = histogram.quantile(per_mille).0 as f64;
+            assert!((actual / expected - 1.0).abs() < 0.035, "{per_mille}: {actual}");
         }
         for micros in (0..2_000).chain([9_999, 123_456, 7_654_321]) {
-            let mut one = Histogram::default();
-            one.add(Duration(micros));
-            let got = one.quantile(500).0;
-            assert_eq!(got, micros, "the quantile of a single sample is exact");
-            one.add(Duration(2 * micros));
-            let got = one.quantile(500).0;
-            assert!((micros..=micros + micros / 32).contains(&got), "{micros}: {got}");
+            let mut sparse = Histogram::default();
+            sparse.add(Duration(micros));
+            let actual = sparse.quantile(500).0;
+            assert_eq!(actual, micros, "the quantile of a single sample is exact");
+            sparse.add(Duration(2 * micros));
+            let actual = sparse.quantile(500).0;
+            assert!((micros..=micros + micros / 32).contains(&actual), "{micros}: {actual}");
         }
         assert_eq!(histogram.mean(), Duration(50_000));
         assert_eq!(Histogram::default().quantile(990), Duration::ZERO);
-        let mut wide = Histogram::default();
-        wide.add(Duration(u64::MAX / 2));
-        assert!(wide.quantile(500).0 > u64::MAX / 4);
+        let mut extreme = Histogram::default();
+        extreme.add(Duration(u64::MAX / 2));
+        assert!(extreme.quantile(500).0 > u64::MAX / 4);
     }
 }

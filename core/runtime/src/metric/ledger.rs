@@ -3,14 +3,14 @@
 //! A key is unavailable if no running node holds its acknowledged version or a newer one, and lost
 //! if no node or hint does.
 
-mod disks;
+mod durable_logs;
 mod entry;
 mod read;
 mod unavailability;
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
-use disks::DurableLogs;
+use durable_logs::DurableLogs;
 use entry::{KeyReplica, KeyStatus, LedgerEntry};
 use shardlab_base::{NodeId, Time};
 use shardlab_storage::{CowMap, Item, Key, Value, Version};
@@ -49,7 +49,7 @@ type HintedVersions = BTreeMap<u64, Vec<(NodeId, u64, Version)>>;
 pub struct ReplicaLedger {
     /// Present for log-replicated stores, where durability depends on the logs rather than applied
     /// state.
-    disks: Option<DurableLogs>,
+    logs: Option<DurableLogs>,
     entries: CowMap<LedgerEntry>,
     node_usage: BTreeMap<NodeId, NodeUsage>,
     transfers: BTreeMap<(NodeId, NodeId), TransferStats>,
@@ -115,17 +115,17 @@ impl ReplicaLedger {
             moved_in_epoch: 0,
             replicas: SmallVec::new(),
         });
-        let count = |number: &mut u64, before: bool, after: bool| {
+        let adjust = |number: &mut u64, before: bool, after: bool| {
             *number = *number + u64::from(after) - u64::from(before);
         };
-        if let Some(logs) = &mut self.disks {
+        if let Some(logs) = &mut self.logs {
             let before = (entry.acknowledged, entry.is_tombstone);
             change(entry, &mut self.node_usage, &mut self.hints);
             let after = (entry.acknowledged, entry.is_tombstone);
             if before == after {
                 return;
             }
-            count(&mut self.keys, before.0 > Version(0) && !before.1, entry.is_live());
+            adjust(&mut self.keys, before.0 > Version(0) && !before.1, entry.is_live());
             logs.adjust_count(before, false);
             logs.adjust_count(after, true);
             self.recount_from_logs(now);
@@ -134,9 +134,9 @@ impl ReplicaLedger {
         let before = Self::key_status(&self.node_usage, &self.hints, entry);
         change(entry, &mut self.node_usage, &mut self.hints);
         let after = Self::key_status(&self.node_usage, &self.hints, entry);
-        count(&mut self.keys, before.is_live, after.is_live);
-        count(&mut self.lost, before.lost, after.lost);
-        count(&mut self.unavailable, before.unavailable, after.unavailable);
+        adjust(&mut self.keys, before.is_live, after.is_live);
+        adjust(&mut self.lost, before.lost, after.lost);
+        adjust(&mut self.unavailable, before.unavailable, after.unavailable);
         match (before.unavailable, after.unavailable) {
             (false, true) => self.unavailability.begin(key.position(), now),
             (true, false) => self.unavailability.end(key.position(), now),
@@ -146,7 +146,7 @@ impl ReplicaLedger {
     }
 
     fn recount(&mut self, now: Time) {
-        if self.disks.is_some() {
+        if self.logs.is_some() {
             self.recount_from_logs(now);
             return;
         }
@@ -166,9 +166,9 @@ impl ReplicaLedger {
     }
 
     /// Sets the last log index on a node's disk. The index may decrease.
-    pub fn record_durable_index(&mut self, node: NodeId, upto: u64, now: Time) {
-        let disks = self.disks.get_or_insert_with(|| DurableLogs::new(&self.entries));
-        if disks.set_last_index(node, upto, &self.entries) {
+    pub fn record_durable_index(&mut self, node: NodeId, last_index: u64, now: Time) {
+        let logs = self.logs.get_or_insert_with(|| DurableLogs::new(&self.entries));
+        if logs.set_last_index(node, last_index, &self.entries) {
             self.recount_from_logs(now);
         }
     }
@@ -176,19 +176,23 @@ impl ReplicaLedger {
     /// The last durable log index reported for `node`.
     #[must_use]
     pub fn durable_index(&self, node: NodeId) -> Option<u64> {
-        self.disks.as_ref()?.last_index.get(&node).copied()
+        self.logs.as_ref()?.last_index.get(&node).copied()
     }
 
     /// Recomputes the lost and unavailable counts from the durable log indexes.
     fn recount_from_logs(&mut self, now: Time) {
-        let Some(disks) = &self.disks else { return };
+        let Some(logs) = &self.logs else { return };
         let running = |node: &NodeId| self.node_usage.get(node).is_some_and(|usage| usage.running);
-        let best = disks.last_index.values().copied().max().unwrap_or(0);
-        let reached =
-            disks.last_index.iter().filter(|(node, _)| running(node)).map(|(_, upto)| *upto);
-        let reached = reached.max();
-        self.lost = disks.keys_after(best);
-        self.unavailable = reached.map_or(self.keys, |upto| disks.keys_after(upto));
+        let max_durable_index = logs.last_index.values().copied().max().unwrap_or(0);
+        let max_running_index = logs
+            .last_index
+            .iter()
+            .filter(|(node, _)| running(node))
+            .map(|(_, last_index)| *last_index);
+        let max_running_index = max_running_index.max();
+        self.lost = logs.keys_after(max_durable_index);
+        self.unavailable =
+            max_running_index.map_or(self.keys, |last_index| logs.keys_after(last_index));
         self.peak_unavailable = self.peak_unavailable.max(self.unavailable);
         // A log's keys become unavailable together, so track them under a single dummy hash.
         match self.unavailable {
@@ -266,19 +270,19 @@ impl ReplicaLedger {
         self.copied.keys += 1;
         self.copied.bytes += bytes;
         if is_new && is_rebalance {
-            let (mut first, epoch) = (false, self.rebalance_epoch + 1);
+            let (mut is_first_move, epoch) = (false, self.rebalance_epoch + 1);
             if let Some(entry) = self.entries.get_mut(&item.key) {
-                first = entry.moved_in_epoch != epoch && entry.acknowledged > Version(0);
-                entry.moved_in_epoch = if first { epoch } else { entry.moved_in_epoch };
+                is_first_move = entry.moved_in_epoch != epoch && entry.acknowledged > Version(0);
+                entry.moved_in_epoch = if is_first_move { epoch } else { entry.moved_in_epoch };
             }
-            self.moved += u64::from(first);
+            self.moved += u64::from(is_first_move);
         }
     }
 
     pub fn drop_key(&mut self, node: NodeId, key: &Key, now: Time) {
         self.update_entry(key, now, |entry, node_usage| {
-            if let Some(at) = entry.replicas.iter().position(|copy| copy.node == node) {
-                let replica = entry.replicas.remove(at);
+            if let Some(index) = entry.replicas.iter().position(|copy| copy.node == node) {
+                let replica = entry.replicas.remove(index);
                 let usage = node_usage.entry(node).or_default();
                 usage.keys = usage.keys.saturating_sub(1);
                 usage.bytes = usage.bytes.saturating_sub(replica.bytes.into());
@@ -295,9 +299,9 @@ impl ReplicaLedger {
 
     pub fn release_hint(&mut self, node: NodeId, hint_id: u64, key: &Key, now: Time) {
         self.update_entry_and_hints(key, now, |entry, _, hints| {
-            if let Some(row) = hints.get_mut(&entry.key.position()) {
-                row.retain(|(holder, known, _)| (*holder, *known) != (node, hint_id));
-                if row.is_empty() {
+            if let Some(key_hints) = hints.get_mut(&entry.key.position()) {
+                key_hints.retain(|(holder, id, _)| (*holder, *id) != (node, hint_id));
+                if key_hints.is_empty() {
                     hints.remove(&entry.key.position());
                 }
             }
@@ -308,7 +312,7 @@ impl ReplicaLedger {
         let usage = self.node_usage.entry(node).or_default();
         if usage.running != running {
             usage.running = running;
-            if usage.keys > 0 || self.disks.is_some() {
+            if usage.keys > 0 || self.logs.is_some() {
                 self.recount(now);
             }
         }
@@ -332,9 +336,9 @@ impl ReplicaLedger {
             }
         });
         self.node_usage.insert(node, usage);
-        self.hints.retain(|_, row| {
-            row.retain(|(holder, ..)| *holder != node);
-            !row.is_empty()
+        self.hints.retain(|_, key_hints| {
+            key_hints.retain(|(holder, ..)| *holder != node);
+            !key_hints.is_empty()
         });
         for (_, item) in on_disk {
             self.record_replica(node, item, now);
@@ -353,7 +357,7 @@ mod tests {
     fn node_usage_matches_model() {
         let (mut ledger, mut rng) = (ReplicaLedger::default(), Rng::derive(1, 1));
         let mut disks: [BTreeMap<u64, Item>; 3] = Default::default();
-        let (mut longer, mut shorter) = (0, 0);
+        let (mut grown, mut shrunk) = (0, 0);
         for step in 0..5_000 {
             let (node, number) = (rng.below(3), rng.below(8));
             let (id, disk) = (NodeId(node as u32), &mut disks[node as usize]);
@@ -373,8 +377,8 @@ mod tests {
                 _ => {
                     let old = disk.get(&number).map(|old| (old.version, old.bytes()));
                     if old.is_none_or(|(old, _)| old <= version) {
-                        longer += u32::from(old.is_some_and(|(_, old)| old < item.bytes()));
-                        shorter += u32::from(old.is_some_and(|(_, old)| old > item.bytes()));
+                        grown += u32::from(old.is_some_and(|(_, old)| old < item.bytes()));
+                        shrunk += u32::from(old.is_some_and(|(_, old)| old > item.bytes()));
                         disk.insert(number, item.clone());
                     }
                     ledger.record_replica(id, &item, Time(0));
@@ -386,6 +390,6 @@ mod tests {
                 assert_eq!(usage.bytes, disk.values().map(Item::bytes).sum::<u64>(), "step {step}");
             }
         }
-        assert!(longer > 200 && shorter > 200, "too few size changes: {longer} grew, {shorter} shrank");
+        assert!(grown > 200 && shrunk > 200, "too few size changes: {grown} grew, {shrunk} shrank");
     }
 }

@@ -10,7 +10,7 @@ use shardlab_storage::{CowMap, Item, Key, Keyed, Value, Version};
 struct AckedWrite {
     version: Version,
     /// The earliest acknowledgement of this or a newer version.
-    since: Time,
+    first_acked_at: Time,
     started_at: Time,
     acked_at: Time,
     is_tombstone: bool,
@@ -51,7 +51,7 @@ impl WriteHistory {
     pub fn acknowledge(
         &mut self,
         item: &Item,
-        before: Option<LatestAck>,
+        previous_ack: Option<LatestAck>,
         started_at: Time,
         now: Time,
     ) {
@@ -59,12 +59,12 @@ impl WriteHistory {
             // A version acknowledged without a write was preloaded.
             let write = |newest: LatestAck| AckedWrite {
                 version: newest.version,
-                since: Time::ZERO,
+                first_acked_at: Time::ZERO,
                 started_at: Time::ZERO,
                 acked_at: Time::ZERO,
                 is_tombstone: newest.is_tombstone,
             };
-            let writes = Rc::new(before.map(write).into_iter().collect());
+            let writes = Rc::new(previous_ack.map(write).into_iter().collect());
             self.0.put(KeyHistory { key: item.key.clone(), writes });
         }
         let Some(history) = self.0.get_mut(&item.key) else { return };
@@ -74,10 +74,15 @@ impl WriteHistory {
             return;
         }
         // If a newer version was acknowledged first, older ones have been stale since then.
-        let since = next.map_or(now, |write| write.since);
+        let first_acked_at = next.map_or(now, |write| write.first_acked_at);
         let is_tombstone = item.value == Value::Tombstone;
-        let write =
-            AckedWrite { version: item.version, since, started_at, acked_at: now, is_tombstone };
+        let write = AckedWrite {
+            version: item.version,
+            first_acked_at,
+            started_at,
+            acked_at: now,
+            is_tombstone,
+        };
         let writes = Rc::make_mut(&mut history.writes);
         writes.insert(index, write);
         if writes.len() > MAX_VERSIONS {
@@ -95,21 +100,21 @@ impl WriteHistory {
         newest: LatestAck,
         at: Time,
     ) -> Option<Time> {
-        let by_version = found < newest.version;
+        let is_older_version = found < newest.version;
         let Some(history) = self.0.get(key) else {
-            return by_version.then_some(Time::ZERO);
+            return is_older_version.then_some(Time::ZERO);
         };
         let index = history.writes.partition_point(|write| write.version < found);
         let Some(observed) = history.writes.get(index).filter(|write| write.version == found)
         else {
-            return by_version.then(|| self.superseded_at(key, Some(found), newest.version));
+            return is_older_version.then(|| self.superseded_at(key, Some(found), newest.version));
         };
-        if !by_version && observed.acked_at >= newest.last_write_start {
+        if !is_older_version && observed.acked_at >= newest.last_write_start {
             return None;
         }
-        let after =
+        let later_writes =
             history.writes.iter().filter(|write| write.acked_at <= at && write.follows(observed));
-        after.map(|write| write.acked_at).min()
+        later_writes.map(|write| write.acked_at).min()
     }
 
     /// Whether a write to `key` was acknowledged at or after `at`.
@@ -123,13 +128,13 @@ impl WriteHistory {
     /// Whether some acknowledged delete is followed by no write acknowledged by `at`.
     /// `last_write_start` is the latest start time of those writes.
     #[must_use]
-    pub fn explains_absence(&self, key: &Key, (last, at): (Time, Time)) -> bool {
+    pub fn explains_absence(&self, key: &Key, (last_write_start, at): (Time, Time)) -> bool {
         let Some(history) = self.0.get(key) else { return false };
         let mut deletes = history
             .writes
             .iter()
             .rev()
-            .filter(|write| write.is_tombstone && write.acked_at >= last);
+            .filter(|write| write.is_tombstone && write.acked_at >= last_write_start);
         deletes
             .any(|delete| !history.writes.iter().any(|it| it.acked_at <= at && it.follows(delete)))
     }
@@ -144,10 +149,10 @@ impl WriteHistory {
             .iter()
             .rev()
             .filter(|write| write.is_tombstone && write.version < newest);
-        let absent = || tombstones.next().map(|write| write.version);
-        let found = found.or_else(absent).unwrap_or_default();
+        let latest_tombstone = || tombstones.next().map(|write| write.version);
+        let found = found.or_else(latest_tombstone).unwrap_or_default();
         let index = history.writes.partition_point(|write| write.version <= found);
-        history.writes.get(index).map_or(Time::ZERO, |write| write.since)
+        history.writes.get(index).map_or(Time::ZERO, |write| write.first_acked_at)
     }
 }
 
@@ -221,22 +226,33 @@ mod tests {
             is_tombstone: false,
             last_write_start: Time(started_at),
         };
-        let missed =
-            |found, last, at| history.stale_since(&key, Version(found), newest(last), Time(at));
-        assert_eq!(missed(7, 30, 50), Some(Time(40)), "reading a is stale once the later write b is acknowledged");
-        assert_eq!(missed(3, 30, 50), None, "b is the latest write in real time, despite its lower version");
-        assert_eq!(missed(7, 10, 35), None, "b was not yet acknowledged when the read began");
+        let stale_since = |found, last_write_start, at| {
+            history.stale_since(&key, Version(found), newest(last_write_start), Time(at))
+        };
+        assert_eq!(
+            stale_since(7, 30, 50),
+            Some(Time(40)),
+            "reading a is stale once the later write b is acknowledged"
+        );
+        assert_eq!(
+            stale_since(3, 30, 50),
+            None,
+            "b is the latest write in real time, despite its lower version"
+        );
+        assert_eq!(stale_since(7, 10, 35), None, "b was not yet acknowledged when the read began");
         // Concurrent writes are ordered by version.
         let mut history = WriteHistory::default();
         history.acknowledge(&item(7, Some("a")), None, Time(10), Time(25));
         history.acknowledge(&item(3, Some("b")), None, Time(20), Time(40));
-        let missed = |found| history.stale_since(&key, Version(found), newest(20), Time(50));
-        assert_eq!([missed(7), missed(3)], [None, Some(Time(25))]);
+        let stale_since = |found| history.stale_since(&key, Version(found), newest(20), Time(50));
+        assert_eq!([stale_since(7), stale_since(3)], [None, Some(Time(25))]);
         // Deletes follow the same rules.
         let mut history = WriteHistory::default();
         history.acknowledge(&item(7, None), None, Time(10), Time(20));
         history.acknowledge(&item(3, Some("b")), None, Time(30), Time(40));
-        let explained = |last, at| history.explains_absence(&key, (Time(last), Time(at)));
+        let explained = |last_write_start, at| {
+            history.explains_absence(&key, (Time(last_write_start), Time(at)))
+        };
         assert_eq!([explained(30, 50), explained(10, 35)], [false, true]);
     }
 }

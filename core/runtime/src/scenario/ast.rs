@@ -52,11 +52,11 @@ impl Scenario {
     /// Appends a cluster, keeping those that hold keys first. This order determines node IDs, and
     /// so the trace hash.
     pub fn add_cluster(&mut self, spec: ClusterSpec) {
-        let at = match spec.kind.lab().holds_keys {
+        let index = match spec.kind.lab().holds_keys {
             true => self.stores().count(),
             false => self.clusters.len(),
         };
-        self.clusters.insert(at, spec);
+        self.clusters.insert(index, spec);
     }
 
     pub fn cluster_names(&self) -> impl Iterator<Item = &str> {
@@ -87,7 +87,9 @@ impl Scenario {
     #[must_use]
     pub fn is_closed_loop(&self, cluster: &str) -> bool {
         let traffic = self.statements.iter().filter_map(|statement| match &statement.command {
-            Command::Traffic(spec) if spec.cluster.as_deref().is_none_or(|name| name == cluster) => {
+            Command::Traffic(spec)
+                if spec.cluster.as_deref().is_none_or(|name| name == cluster) =>
+            {
                 Some(spec)
             }
             _ => None,
@@ -135,9 +137,9 @@ impl Scenario {
         if let Some((_, members)) = self.groups.iter().find(|(group, _)| group == name) {
             return members.iter().map(String::as_str).collect();
         }
-        let locations = self.locations.iter().filter(|site| site.name == name);
+        let locations = self.locations.iter().filter(|location| location.name == name);
         let mut nodes: Vec<&str> = Vec::new();
-        for node in locations.flat_map(|site| &site.nodes) {
+        for node in locations.flat_map(|location| &location.nodes) {
             if !nodes.contains(&node.as_str()) {
                 nodes.push(node);
             }
@@ -149,7 +151,7 @@ impl Scenario {
     #[must_use]
     pub fn is_node_set(&self, name: &str) -> bool {
         self.groups.iter().any(|(group, _)| group == name)
-            || self.locations.iter().any(|site| site.name == name)
+            || self.locations.iter().any(|location| location.name == name)
     }
 
     /// The default time of the next session step (a statement such as `t1: commit`).
@@ -249,9 +251,9 @@ pub struct TrafficSpec {
     pub gets: u32,
     pub puts: u32,
     pub appends: u32,
-    pub swaps: u32,
+    pub compare_and_swaps: u32,
     pub scans: u32,
-    pub writes: WritePattern,
+    pub write_pattern: WritePattern,
     pub distribution: KeyDistribution,
     /// Defaults to the number of loaded keys.
     pub key_count: Option<u32>,
@@ -265,7 +267,7 @@ pub enum When {
     Start,
     At(Time),
     Every {
-        every: Duration,
+        interval: Duration,
         from: Time,
         /// Defaults to the end of the run.
         until: Option<Time>,
@@ -304,9 +306,15 @@ pub enum Command {
     /// Makes the next crash tear in-flight writes.
     Tear(Vec<String>),
     /// Shifts wall clocks, in microseconds.
-    Skew(Vec<String>, i64),
+    Skew {
+        nodes: Vec<String>,
+        offset_micros: i64,
+    },
     /// Sets clock drift, in parts per million.
-    Drift(Vec<String>, i32),
+    Drift {
+        nodes: Vec<String>,
+        drift_ppm: i32,
+    },
     Disk(Vec<String>, DiskChange),
     /// Sets processing costs and network card bandwidth.
     Node(Vec<String>, NodeCostChange),
@@ -344,24 +352,54 @@ pub enum Command {
         mutation: MessageMutation,
     },
     /// Adds nodes with this weight, in hundredths.
-    Join(Vec<String>, u32),
+    Join {
+        nodes: Vec<String>,
+        weight: u32,
+    },
     AddLearner(Vec<String>),
     Leave(Vec<String>),
     /// Sets the weight of nodes, in hundredths.
-    Weight(Vec<String>, u32),
+    Weight {
+        nodes: Vec<String>,
+        weight: u32,
+    },
     /// Splits a range at the key.
-    Split(Subject, String),
+    Split {
+        cluster: Subject,
+        key: String,
+    },
     /// Merges the range that starts at the key into its predecessor.
-    Merge(Subject, String),
+    Merge {
+        cluster: Subject,
+        key: String,
+    },
     /// Moves a key's partition to the named node.
-    Move(Subject, String, String),
+    Move {
+        cluster: Subject,
+        key: String,
+        destination: String,
+    },
     /// Shows partition pruning for a query.
     Explain(Subject, Vec<Condition>),
-    Get(String, String),
-    Put(String, String, String),
-    Delete(String, String),
+    Get {
+        client: String,
+        key: String,
+    },
+    Put {
+        client: String,
+        key: String,
+        value: String,
+    },
+    Delete {
+        client: String,
+        key: String,
+    },
     /// Client operations that execute atomically.
-    Batch(String, Vec<Op>, Option<OperationMode>),
+    Batch {
+        client: String,
+        ops: Vec<Op>,
+        mode: Option<OperationMode>,
+    },
     /// A command that a lab defines.
     Lab(TargetedCommand),
     Traffic(TrafficSpec),
@@ -428,7 +466,11 @@ pub enum TemporalQuantifier {
 pub enum Assertion {
     /// The invariant with this keyword holds for the subject.
     Invariant(String, Subject),
-    Metric { metric: MetricName, comparison: Comparison, expected: Expected },
+    Metric {
+        metric: MetricName,
+        comparison: Comparison,
+        expected: Expected,
+    },
 }
 
 /// A lab-specific command with its targets.

@@ -30,11 +30,11 @@ pub(super) fn limit_load_size(
 ) {
     let keys: u64 = scenario.loads.iter().map(|load| u64::from(load.count)).sum();
     // A placement analysis stores no values, so it counts as zero replicas.
-    let copies = |cluster: &super::ast::ClusterSpec| {
+    let replicas_per_key = |cluster: &super::ast::ClusterSpec| {
         u64::from(cluster.kind.capabilities().preloaded_replicas(&cluster.common))
     };
-    let all = keys * scenario.clusters.iter().map(copies).sum::<u64>();
-    if all <= MAX_KEY_REPLICAS {
+    let total_replicas = keys * scenario.clusters.iter().map(replicas_per_key).sum::<u64>();
+    if total_replicas <= MAX_KEY_REPLICAS {
         return;
     }
     scenario.loads.clear();
@@ -43,12 +43,12 @@ pub(super) fn limit_load_size(
     };
     if let Some(line) = lines.iter().find(is_load) {
         let mut reader = Reader::new(line, diagnostics);
-        let whole = reader.statement_span();
+        let span = reader.statement_span();
         let message = format!(
-            "too many key replicas across all clusters: {all} (at most {MAX_KEY_REPLICAS}); no \
+            "too many key replicas across all clusters: {total_replicas} (at most {MAX_KEY_REPLICAS}); no \
              keys were loaded"
         );
-        reader.error_at(whole, message, None);
+        reader.error_at(span, message, None);
     }
 }
 
@@ -65,11 +65,11 @@ pub(super) fn duplicate_headers(
             if let Some(previous) = previous
                 && diagnostics.len() < MAX_DIAGNOSTICS
             {
-                let whole = Reader::new(line, diagnostics).statement_span();
+                let span = Reader::new(line, diagnostics).statement_span();
                 diagnostics.push(Diagnostic {
                     line: line.number,
-                    start: whole.0,
-                    end: whole.1,
+                    start: span.0,
+                    end: span.1,
                     message: format!(
                         "duplicate `{keyword}` overrides the one on line {}",
                         previous.number
@@ -91,25 +91,26 @@ pub(super) fn unsupported_commands(scenario: &Scenario, diagnostics: &mut Vec<Di
         scenario.clusters.iter().any(|cluster| cluster.kind.client_request(&operation).is_some())
     };
     let supports_kind =
-        |verb| supports(&[Op { verb, key: Key::new("x"), value: None, expected: None }], None);
+        |kind| supports(&[Op { kind, key: Key::new("x"), value: None, expected: None }], None);
     for statement in &scenario.statements {
         let is_supported = match &statement.command {
-            Command::Batch(_, ops, mode) => supports(ops, mode.clone()),
+            Command::Batch { ops, mode, .. } => supports(ops, mode.clone()),
             Command::AddLearner(_) | Command::Mutate { .. } => has_consensus,
-            Command::Lab(it) => {
-                scenario.clusters.iter().any(|cluster| cluster.kind.accepts_command(&it.command))
-            }
+            Command::Lab(targeted) => scenario
+                .clusters
+                .iter()
+                .any(|cluster| cluster.kind.accepts_command(&targeted.command)),
             Command::Traffic(traffic) => {
                 (traffic.appends == 0 || supports_kind(OpKind::Append))
-                    && (traffic.swaps == 0 || supports_kind(OpKind::Cas))
+                    && (traffic.compare_and_swaps == 0 || supports_kind(OpKind::Cas))
             }
             _ => true,
         };
         if is_supported {
             let unsupported =
                 scenario.clusters.iter().find_map(|cluster| match &statement.command {
-                    Command::Lab(it) => cluster.kind.unsupported_command(&it.command),
-                    Command::Batch(_, _, Some(mode)) => cluster.kind.unsupported_mode(mode),
+                    Command::Lab(targeted) => cluster.kind.unsupported_command(&targeted.command),
+                    Command::Batch { mode: Some(mode), .. } => cluster.kind.unsupported_mode(mode),
                     _ => None,
                 });
             unsupported.into_iter().for_each(|reason| {
@@ -118,14 +119,13 @@ pub(super) fn unsupported_commands(scenario: &Scenario, diagnostics: &mut Vec<Di
             continue;
         }
         let message = match &statement.command {
-            Command::Batch(_, _, Some(_)) => String::from("no cluster supports this operation in the requested mode"),
-            Command::Lab(it) => {
-                format!(
-                    "this command requires a `{}` cluster",
-                    it.command.lab().keyword()
-                )
+            Command::Batch { mode: Some(_), .. } => {
+                String::from("no cluster supports this operation in the requested mode")
             }
-            Command::Batch(_, ops, None) if ops.len() > 1 => String::from(
+            Command::Lab(targeted) => {
+                format!("this command requires a `{}` cluster", targeted.command.lab().keyword())
+            }
+            Command::Batch { ops, mode: None, .. } if ops.len() > 1 => String::from(
                 "this batch requires a consensus cluster, such as `raft 3 nodes`; a sharded \
                  store can only batch puts or deletes of two distinct keys",
             ),
@@ -138,22 +138,22 @@ pub(super) fn unsupported_commands(scenario: &Scenario, diagnostics: &mut Vec<Di
 /// Warns about `join`, `leave` and `weight` on clusters with fixed membership.
 pub(super) fn fixed_membership(scenario: &Scenario, diagnostics: &mut Vec<Diagnostic>) {
     for statement in &scenario.statements {
-        let (Command::Join(names, _) | Command::Leave(names) | Command::Weight(names, _)) =
-            &statement.command
+        let (Command::Join { nodes: names, .. }
+        | Command::Leave(names)
+        | Command::Weight { nodes: names, .. }) = &statement.command
         else {
             continue;
         };
-        let moves = |name: &String| {
+        let has_dynamic_membership = |name: &String| {
             let subject = name.split_once('.').map(|(subject, _)| subject);
             let clusters = || scenario.clusters.iter();
-            let named = clusters().any(|spec| Some(&*spec.name) == subject);
+            let is_qualified = clusters().any(|spec| Some(&*spec.name) == subject);
             clusters().any(|spec| {
-                (!named || Some(&*spec.name) == subject) && spec.kind.lab().supports_join
+                (!is_qualified || Some(&*spec.name) == subject) && spec.kind.lab().supports_join
             })
         };
-        if !names.iter().any(moves) && scenario.cluster_names().next().is_some() {
-            let message =
-                "statement has no effect: cluster membership and weights are fixed";
+        if !names.iter().any(has_dynamic_membership) && scenario.cluster_names().next().is_some() {
+            let message = "statement has no effect: cluster membership and weights are fixed";
             report(diagnostics, statement_diagnostic(statement, String::from(message), true));
         }
     }
@@ -177,21 +177,22 @@ pub(super) fn statement_diagnostic(
 
 /// Warns if the scenario removes every member of a consensus group.
 pub(super) fn last_voter_leaves(scenario: &Scenario, diagnostics: &mut Vec<Diagnostic>) {
-    let is_join = |command: &Command| matches!(command, Command::Join(..) | Command::AddLearner(_));
+    let is_join =
+        |command: &Command| matches!(command, Command::Join { .. } | Command::AddLearner(_));
     if scenario.statements.iter().any(|statement| is_join(&statement.command)) {
         return;
     }
     for cluster in scenario.clusters.iter().filter(|it| it.kind.lab().is_consensus_group) {
-        let alone = scenario.stores().count() == 1;
-        let mut left = BTreeSet::new();
+        let is_only_store = scenario.stores().count() == 1;
+        let mut removed_nodes = BTreeSet::new();
         for statement in &scenario.statements {
             let Command::Leave(names) = &statement.command else { continue };
             let local_name = |name: &String| match name.split_once('.') {
                 Some((subject, node)) => (subject == cluster.name).then(|| String::from(node)),
-                None => alone.then(|| name.clone()),
+                None => is_only_store.then(|| name.clone()),
             };
-            left.extend(names.iter().filter_map(local_name));
-            if left.len() as u64 >= u64::from(cluster.common.nodes)
+            removed_nodes.extend(names.iter().filter_map(local_name));
+            if removed_nodes.len() as u64 >= u64::from(cluster.common.nodes)
                 && diagnostics.len() < MAX_DIAGNOSTICS
             {
                 diagnostics.push(statement_diagnostic(
@@ -224,15 +225,15 @@ pub(super) fn misconfigurations(
         };
         if let Some(line) = lines.iter().find(declares_cluster) {
             let mut reader = Reader::new(line, diagnostics);
-            let whole = reader.statement_span();
-            reader.error_at(whole, format!("unsafe configuration: {reason}"), None);
+            let span = reader.statement_span();
+            reader.error_at(span, format!("unsafe configuration: {reason}"), None);
         }
     }
 }
 
 /// Reports unknown names, and warns about statements that are scheduled too late or that need
 /// simulated machines in a scenario without any.
-pub(super) fn unknown_names(
+pub(super) fn names_and_timing(
     scenario: &Scenario,
     lines: &[shardlab_base::text::Line<'_>],
     diagnostics: &mut Vec<Diagnostic>,
@@ -250,15 +251,15 @@ pub(super) fn unknown_names(
             let is_nemesis = |it: &&Statement| matches!(it.command, Command::Nemesis(_));
             let from_nemesis =
                 scenario.statements.iter().filter(is_nemesis).any(|it| it.line == statement.line);
-            let skipped = if from_nemesis { "later faults and recoveries" } else { "this statement" };
+            let skipped =
+                if from_nemesis { "later faults and recoveries" } else { "this statement" };
             let message = format!("the run ends at {end}, so {skipped} will not execute");
             report(diagnostics, statement_diagnostic(statement, message, true));
         }
         if statement.command.is_step()
             && scenario.end.is_some_and(|end| statement.when == When::At(end))
         {
-            let message =
-                "the run ends before this step can complete; set a later `end`";
+            let message = "the run ends before this step can complete; set a later `end`";
             report(diagnostics, statement_diagnostic(statement, String::from(message), true));
         }
         if is_analysis && needs_machines(&statement.command) {
@@ -274,17 +275,18 @@ pub(super) fn unknown_names(
             if known.contains(name) || diagnostics.len() >= MAX_DIAGNOSTICS {
                 continue;
             }
-            let near = (diagnostics.len() < MAX_SUGGESTIONS && known.len() < MAX_SUGGESTION_CANDIDATES)
+            let closest = (diagnostics.len() < MAX_SUGGESTIONS
+                && known.len() < MAX_SUGGESTION_CANDIDATES)
                 .then(|| nearest(name, known.iter().map(String::as_str)))
                 .flatten();
             let (start, end) = span_of(lines, statement, name);
-            let message = match near {
-                Some(near) => {
-                    format!("unknown name `{name}`; did you mean `{near}`?")
+            let message = match closest {
+                Some(closest) => {
+                    format!("unknown name `{name}`; did you mean `{closest}`?")
                 }
                 None => format!("unknown name `{name}`"),
             };
-            let suggestion = near.map(String::from);
+            let suggestion = closest.map(String::from);
             let line = statement.line;
             report(
                 diagnostics,
@@ -313,19 +315,19 @@ pub(super) fn single_node_arguments(
 ) {
     for statement in &scenario.statements {
         let name = match &statement.command {
-            Command::Move(_, _, name) => name.as_str(),
-            Command::Lab(it) => match it.command.referenced_nodes() {
+            Command::Move { destination: name, .. } => name.as_str(),
+            Command::Lab(targeted) => match targeted.command.referenced_nodes() {
                 (names, true) => names.first().copied().unwrap_or_default(),
                 (_, false) => continue,
             },
             _ => continue,
         };
-        let nodes = scenario.resolve_nodes(name).len();
-        if !scenario.is_node_set(name) || nodes == 1 {
+        let node_count = scenario.resolve_nodes(name).len();
+        if !scenario.is_node_set(name) || node_count == 1 {
             continue;
         }
         let (start, end) = span_of(lines, statement, name);
-        let message = format!("expected one node, found `{name}`, a set of {nodes} nodes");
+        let message = format!("expected one node, found `{name}`, a set of {node_count} nodes");
         let line = statement.line;
         let diagnostic =
             Diagnostic { line, start, end, message, suggestion: None, is_warning: false };
@@ -343,7 +345,8 @@ pub(super) fn expectations(
     let tables = scenario.tables.iter().map(|table| table.name.as_str());
     let clusters: Vec<&str> = scenario.cluster_names().chain(tables).collect();
     // A lone cluster may be unnamed.
-    let named: Vec<&str> = clusters.iter().copied().filter(|name| !name.is_empty()).collect();
+    let named_clusters: Vec<&str> =
+        clusters.iter().copied().filter(|name| !name.is_empty()).collect();
     for expectation in &scenario.expectations {
         if let Assertion::Metric { metric, .. } = &expectation.assertion {
             let (keyword, subject) = (metric.keyword.as_str(), metric.subject.as_deref());
@@ -358,40 +361,43 @@ pub(super) fn expectations(
                 diagnostics,
             );
         }
-        let (first, second) = match &expectation.assertion {
+        let (left_subject, right_subject) = match &expectation.assertion {
             Assertion::Invariant(_, subject) => (subject.as_deref(), None),
             Assertion::Metric { metric, expected: Expected::Metric(other), .. } => {
                 (metric.subject.as_deref(), other.subject.as_deref())
             }
             Assertion::Metric { metric, .. } => (metric.subject.as_deref(), None),
         };
-        for name in first.into_iter().chain(second) {
+        for name in left_subject.into_iter().chain(right_subject) {
             if clusters.contains(&name)
                 || known.contains(name)
                 || diagnostics.len() >= MAX_DIAGNOSTICS
             {
                 continue;
             }
-            let ending = format!("({name})");
+            let suffix = format!("({name})");
             let tokens = lines.iter().flat_map(|line| line.tokens.iter().map(|t| (line.number, t)));
-            let within = |start: u32| (expectation.span.0..expectation.span.1).contains(&start);
-            let found = tokens.filter(|(_, token)| within(token.start));
-            let Some((line, token)) = found.into_iter().find(|(_, t)| t.raw.ends_with(&ending))
+            let is_in_expectation =
+                |start: u32| (expectation.span.0..expectation.span.1).contains(&start);
+            let expectation_tokens = tokens.filter(|(_, token)| is_in_expectation(token.start));
+            let Some((line, token)) =
+                expectation_tokens.into_iter().find(|(_, t)| t.raw.ends_with(&suffix))
             else {
                 continue;
             };
-            let near =
-                (diagnostics.len() < MAX_SUGGESTIONS).then(|| nearest(name, named.iter().copied())).flatten();
+            let closest = (diagnostics.len() < MAX_SUGGESTIONS)
+                .then(|| nearest(name, named_clusters.iter().copied()))
+                .flatten();
             let mut message = format!("unknown name `{name}`");
-            if let Some(near) = near {
-                message += &format!("; did you mean `{near}`?");
+            if let Some(closest) = closest {
+                message += &format!("; did you mean `{closest}`?");
             }
             diagnostics.push(Diagnostic {
                 line,
-                start: token.end() - ending.len() as u32 + 1,
+                start: token.end() - suffix.len() as u32 + 1,
                 end: token.end() - 1,
                 message,
-                suggestion: near.map(String::from),
+                suggestion: closest.map(String::from),
                 is_warning: false,
             });
         }
@@ -457,9 +463,10 @@ fn inapplicable_metric(
             .map(|(cluster, _)| cluster)
     };
     // A placement analysis reports metrics of several labs.
-    let has_metric = |at: usize| {
-        let is_analysis = scenario.cluster(at).is_some_and(|spec| !spec.kind.lab().has_machines);
-        is_analysis || scenario.has_metric(at, keyword)
+    let has_metric = |cluster: usize| {
+        let is_analysis =
+            scenario.cluster(cluster).is_some_and(|spec| !spec.kind.lab().has_machines);
+        is_analysis || scenario.has_metric(cluster, keyword)
     };
     if !is_lab_specific || targets().next().is_none() || targets().any(has_metric) {
         return;
@@ -481,7 +488,7 @@ pub const LEADER: &str = "leader";
 
 /// The qualifier of `x.leader`, empty for plain `leader`; `None` for other names.
 #[must_use]
-pub fn leader_of(name: &str) -> Option<&str> {
+pub fn leader_qualifier(name: &str) -> Option<&str> {
     let subject = name.strip_suffix(LEADER)?;
     if subject.is_empty() { Some(subject) } else { subject.strip_suffix('.') }
 }
@@ -509,9 +516,9 @@ pub fn known_names(scenario: &Scenario) -> BTreeSet<String> {
 fn object_names(scenario: &Scenario) -> BTreeSet<String> {
     let (mut sessions, mut objects) = (BTreeSet::new(), BTreeSet::new());
     for statement in &scenario.statements {
-        if let Command::Lab(it) = &statement.command {
-            sessions.extend(it.command.session());
-            objects.extend(it.command.declared_objects());
+        if let Command::Lab(targeted) = &statement.command {
+            sessions.extend(targeted.command.session());
+            objects.extend(targeted.command.declared_objects());
         }
     }
     let mut names = BTreeSet::new();
@@ -523,12 +530,12 @@ fn object_names(scenario: &Scenario) -> BTreeSet<String> {
                 .iter()
                 .flat_map(|session| local_names.iter().map(move |it| format!("{session}.{it}")))
         };
-        let all = sessions
+        let unqualified = sessions
             .iter()
             .chain(local_names.iter())
             .map(|name| String::from(*name))
             .chain(per_session());
-        for name in all.take(MAX_NAMES) {
+        for name in unqualified.take(MAX_NAMES) {
             names.insert(format!("{}.{name}", spec.name));
             names.insert(name);
         }
@@ -539,18 +546,18 @@ fn object_names(scenario: &Scenario) -> BTreeSet<String> {
 /// Names of all nodes and clients, including those added later.
 fn node_names(scenario: &Scenario) -> BTreeSet<String> {
     let mut names = BTreeSet::new();
-    let several = scenario.cluster_names().count() > 1;
+    let has_multiple_clusters = scenario.cluster_names().count() > 1;
     let mut unqualified: Vec<String> = Vec::new();
     for statement in &scenario.statements {
         match &statement.command {
-            Command::Join(names, _) | Command::AddLearner(names) => {
-                let new = names.iter().flat_map(|name| scenario.resolve_nodes(name));
-                unqualified.extend(new.map(String::from));
+            Command::Join { nodes: names, .. } | Command::AddLearner(names) => {
+                let added_nodes = names.iter().flat_map(|name| scenario.resolve_nodes(name));
+                unqualified.extend(added_nodes.map(String::from));
             }
-            Command::Get(client, ..)
-            | Command::Put(client, ..)
-            | Command::Delete(client, ..)
-            | Command::Batch(client, ..) => {
+            Command::Get { client, .. }
+            | Command::Put { client, .. }
+            | Command::Delete { client, .. }
+            | Command::Batch { client, .. } => {
                 unqualified.push(client.clone());
             }
             Command::Traffic(traffic) if unqualified.len() < MAX_NAMES => {
@@ -568,10 +575,10 @@ fn node_names(scenario: &Scenario) -> BTreeSet<String> {
             &[]
         };
         let local_names = (1..=nodes).map(|number| format!("n{number}"));
-        let named = spec.kind.lab().named_nodes.iter().map(|name| String::from(*name));
-        let local_names = local_names.chain(named).chain(spec.kind.capabilities().members());
+        let named_nodes = spec.kind.lab().named_nodes.iter().map(|name| String::from(*name));
+        let local_names = local_names.chain(named_nodes).chain(spec.kind.capabilities().members());
         for name in local_names.chain(unqualified.iter().cloned()) {
-            if several && !name.contains('.') {
+            if has_multiple_clusters && !name.contains('.') {
                 names.insert(format!("{cluster}.{name}"));
             }
             names.insert(name);
@@ -593,23 +600,32 @@ pub(super) fn node_sets(
         if !matches!(first.raw, "group" | "rack" | "region") || colon.raw != ":" {
             continue;
         }
-        let (what, number) = (first.raw, line.number);
+        let (keyword, line_number) = (first.raw, line.number);
         let mut report_error = |(start, end): (u32, u32), message: String| {
             let suggestion = None;
             report(
                 diagnostics,
-                Diagnostic { line: number, start, end, message, suggestion, is_warning: false },
+                Diagnostic {
+                    line: line_number,
+                    start,
+                    end,
+                    message,
+                    suggestion,
+                    is_warning: false,
+                },
             );
         };
         // A rack or region may be declared over several lines.
-        let is_duplicate =
-            |(known, kind): &(&str, &str)| *known == name.raw && (*kind != what || what == "group");
-        let cluster = scenario.cluster_names().any(|cluster| cluster == name.raw);
-        if cluster || nodes.contains(name.raw) || declared.iter().any(is_duplicate) {
+        let is_duplicate = |(known, kind): &(&str, &str)| {
+            *known == name.raw && (*kind != keyword || keyword == "group")
+        };
+        let is_cluster_name =
+            scenario.cluster_names().any(|is_cluster_name| is_cluster_name == name.raw);
+        if is_cluster_name || nodes.contains(name.raw) || declared.iter().any(is_duplicate) {
             let message = format!("name `{}` is already defined", name.raw);
             report_error((name.start, name.end()), message);
         }
-        declared.push((name.raw, what));
+        declared.push((name.raw, keyword));
         // Node names are unknown if no cluster parsed.
         for member in members.iter().filter(|_| !nodes.is_empty() && nodes.len() < MAX_NAMES) {
             if member.raw != "," && !nodes.contains(member.raw) {
@@ -624,12 +640,12 @@ pub(super) fn node_sets(
 pub(super) fn needs_machines(command: &Command) -> bool {
     !matches!(
         command,
-        Command::Join(..)
+        Command::Join { .. }
             | Command::Leave(..)
-            | Command::Weight(..)
-            | Command::Split(..)
-            | Command::Merge(..)
-            | Command::Move(..)
+            | Command::Weight { .. }
+            | Command::Split { .. }
+            | Command::Merge { .. }
+            | Command::Move { .. }
             | Command::Explain(..)
             | Command::Say(_)
             | Command::Stop
@@ -648,12 +664,12 @@ pub fn referenced_names(command: &Command) -> alloc::boxed::Box<dyn Iterator<Ite
         | Command::Wipe(names)
         | Command::Corrupt(names)
         | Command::Tear(names)
-        | Command::Skew(names, _)
-        | Command::Drift(names, _)
+        | Command::Skew { nodes: names, .. }
+        | Command::Drift { nodes: names, .. }
         | Command::Disk(names, _)
         | Command::Node(names, _)
         | Command::Leave(names)
-        | Command::Weight(names, _) => Box::new(names.iter().map(String::as_str)),
+        | Command::Weight { nodes: names, .. } => Box::new(names.iter().map(String::as_str)),
         Command::Partition { left, right, .. } => {
             Box::new(left.iter().chain(right).map(String::as_str))
         }
@@ -662,23 +678,23 @@ pub fn referenced_names(command: &Command) -> alloc::boxed::Box<dyn Iterator<Ite
             Box::new([from.as_str(), to.as_str()].into_iter())
         }
         Command::Heal
-        | Command::Join(..)
-        | Command::Get(..)
-        | Command::Put(..)
-        | Command::Delete(..)
-        | Command::Batch(..)
+        | Command::Join { .. }
+        | Command::Get { .. }
+        | Command::Put { .. }
+        | Command::Delete { .. }
+        | Command::Batch { .. }
         | Command::AddLearner(_)
         | Command::Nemesis(_)
         | Command::Traffic(_)
         | Command::StopTraffic(_)
         | Command::Say(_)
-        | Command::Split(..)
-        | Command::Merge(..)
+        | Command::Split { .. }
+        | Command::Merge { .. }
         | Command::Explain(..)
         | Command::Stop => Box::new(core::iter::empty()),
-        Command::Lab(it) => {
-            Box::new(it.names.iter().map(String::as_str).chain(it.command.referenced_nodes().0))
-        }
-        Command::Move(_, _, node) => Box::new([node.as_str()].into_iter()),
+        Command::Lab(targeted) => Box::new(
+            targeted.names.iter().map(String::as_str).chain(targeted.command.referenced_nodes().0),
+        ),
+        Command::Move { destination: node, .. } => Box::new([node.as_str()].into_iter()),
     }
 }

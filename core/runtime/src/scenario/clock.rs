@@ -13,30 +13,34 @@ pub(super) fn check(scenario: &Scenario, diagnostics: &mut Vec<Diagnostic>) {
     let is_nemesis = |it: &&Statement| matches!(it.command, Command::Nemesis(_));
     let nemesis_lines: Vec<u32> =
         scenario.statements.iter().filter(is_nemesis).map(|it| it.line).collect();
-    let mode = |it: &Statement| {
-        if let Command::Batch(.., mode) = &it.command { mode.clone() } else { None }
+    let operation_mode = |statement: &Statement| {
+        if let Command::Batch { mode, .. } = &statement.command { mode.clone() } else { None }
     };
-    let modes: Vec<_> = scenario.statements.iter().filter_map(mode).collect();
+    let modes: Vec<_> = scenario.statements.iter().filter_map(operation_mode).collect();
     // The drift is deliberate if the scenario expects a violation.
     let expects_violation = |cluster: &ClusterSpec| {
-        scenario.expectations.iter().any(|it| match &it.assertion {
+        scenario.expectations.iter().any(|expectation| match &expectation.assertion {
             Assertion::Invariant(_, subject) => {
-                it.negated && subject.as_ref().is_none_or(|subject| *subject == cluster.name)
+                expectation.negated
+                    && subject.as_ref().is_none_or(|subject| *subject == cluster.name)
             }
             Assertion::Metric { .. } => false,
         })
     };
     for cluster in scenario.clusters.iter().filter(|cluster| !expects_violation(cluster)) {
-        let nodes = cluster.kind.capabilities().nodes(&cluster.common) as usize;
+        let node_count = cluster.kind.capabilities().nodes(&cluster.common) as usize;
         // Minimum and maximum drift of each node, in parts per million.
-        let mut rates = alloc::vec![(0, 0); nodes];
+        let mut drift_bounds = alloc::vec![(0, 0); node_count];
         for statement in &scenario.statements {
-            let Command::Drift(names, rate) = &statement.command else { continue };
+            let Command::Drift { nodes: names, drift_ppm: rate } = &statement.command else {
+                continue;
+            };
             if nemesis_lines.contains(&statement.line) {
                 continue;
             }
             for node in names.iter().flat_map(|name| scenario.resolve_nodes(name)) {
-                let Some(bounds) = node_index(cluster, node).and_then(|at| rates.get_mut(at))
+                let Some(bounds) =
+                    node_index(cluster, node).and_then(|index| drift_bounds.get_mut(index))
                 else {
                     continue;
                 };
@@ -47,8 +51,8 @@ pub(super) fn check(scenario: &Scenario, diagnostics: &mut Vec<Diagnostic>) {
                     (bounds.0.min(*rate), bounds.1.max(*rate))
                 };
             }
-            let slowest = rates.iter().map(|bounds| bounds.0).min().unwrap_or(0);
-            let fastest = rates.iter().map(|bounds| bounds.1).max().unwrap_or(0);
+            let slowest = drift_bounds.iter().map(|bounds| bounds.0).min().unwrap_or(0);
+            let fastest = drift_bounds.iter().map(|bounds| bounds.1).max().unwrap_or(0);
             if let Some(reason) = cluster.kind.clock_drift_warning((slowest, fastest), &modes) {
                 report(
                     diagnostics,
@@ -62,10 +66,13 @@ pub(super) fn check(scenario: &Scenario, diagnostics: &mut Vec<Diagnostic>) {
 
 /// Zero-based index of a node in `cluster`. `leader` could be any node and counts as the first.
 fn node_index(cluster: &ClusterSpec, name: &str) -> Option<usize> {
-    let (subject, short) = name.split_once('.').unwrap_or((&cluster.name, name));
-    let number =
-        if short == "leader" { 1 } else { short.strip_prefix('n')?.parse::<usize>().ok()? };
-    (subject == cluster.name).then(|| number.checked_sub(1)).flatten()
+    let (qualifier, local_name) = name.split_once('.').unwrap_or((&cluster.name, name));
+    let number = if local_name == "leader" {
+        1
+    } else {
+        local_name.strip_prefix('n')?.parse::<usize>().ok()?
+    };
+    (qualifier == cluster.name).then(|| number.checked_sub(1)).flatten()
 }
 
 fn with_cluster_prefix(cluster: &ClusterSpec, reason: String) -> String {

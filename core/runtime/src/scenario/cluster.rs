@@ -12,15 +12,15 @@ pub(super) fn parse_cluster(
     scenario: &mut Scenario,
 ) -> ParseResult<()> {
     let keyword = reader.word("a cluster kind")?;
-    let named = reader.peek_second().is_some_and(|token| token.raw == ":");
-    let name = if named { String::from(reader.word("a name")?) } else { String::new() };
+    let has_name = reader.peek_second().is_some_and(|token| token.raw == ":");
+    let name = if has_name { String::from(reader.word("a name")?) } else { String::new() };
     reader.accept(":");
     let Some(lab) = scenario.labs.declared_by(keyword) else {
         return reader.fail(format!("unknown cluster kind `{keyword}`"));
     };
     let (plural, limit) = (lab.info.plural, lab.info.max_clusters);
-    let all = || scenario.clusters.iter();
-    if all().filter(|other| other.kind.lab().plural == plural).count() == limit {
+    let existing_clusters = || scenario.clusters.iter();
+    if existing_clusters().filter(|other| other.kind.lab().plural == plural).count() == limit {
         return reader.fail(format!("too many {plural} (at most {limit})"));
     }
     if scenario.cluster_names().any(|other| other == name) {
@@ -40,7 +40,7 @@ pub(super) fn parse_cluster(
         });
     }
     let (kind, common) = (lab.parse_cluster)(keyword, reader)?;
-    kind.check(reader, &Vec::from_iter(all().map(|other| &other.kind)))?;
+    kind.check(reader, &Vec::from_iter(existing_clusters().map(|other| &other.kind)))?;
     scenario.add_cluster(ClusterSpec { name, kind, common });
     Ok(())
 }

@@ -1,6 +1,6 @@
 //! Syntax highlighting and completion.
 
-use super::aliases;
+use super::alias_entry;
 use super::check::known_names;
 use super::keywords::{
     DISK_OPTIONS, KeywordDoc, NODE_OPTIONS, OPERATIONS, QUANTIFIERS, TRAFFIC_OPTIONS, events,
@@ -10,9 +10,9 @@ use super::parse::{MAX_SOURCE_BYTES, parse};
 use crate::lab::Registry;
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_base::text::quantity::quantity;
-use shardlab_base::text::reader::range;
-use shardlab_base::text::token::{RAW_KEYWORDS, TokenKind, lines};
+use shardlab_base::text::quantity::parse_quantity;
+use shardlab_base::text::reader::parse_range;
+use shardlab_base::text::token::{RAW_KEYWORDS, TokenKind, tokenize};
 
 const MAX_COMPLETIONS: usize = 40;
 
@@ -33,23 +33,26 @@ pub fn highlight(labs: Registry, text: &str) -> Vec<(u32, u32, &'static str)> {
         return highlights;
     }
     let names = known_names(&parse(labs, text).0);
-    let verbs = Vec::from_iter(statement_keywords(labs));
-    for line in lines(text) {
-        for (at, token) in line.tokens.iter().enumerate() {
-            let canonical = aliases::resolve(aliases::STATEMENTS, token.raw);
-            let known = |words: &[KeywordDoc]| words.iter().any(|(word, _)| *word == canonical);
-            let kind = match token.kind {
-                TokenKind::Text => "word-text",
+    let keywords = Vec::from_iter(statement_keywords(labs));
+    for line in tokenize(text) {
+        for (index, token) in line.tokens.iter().enumerate() {
+            let canonical = alias_entry::resolve(alias_entry::STATEMENTS, token.raw);
+            let is_one_of =
+                |entries: &[KeywordDoc]| entries.iter().any(|(word, _)| *word == canonical);
+            let css_class = match token.kind {
+                TokenKind::Quoted => "word-text",
                 TokenKind::Punct => "word-mark",
-                TokenKind::Word if quantity(token.raw).is_some() || range(token.raw).is_some() => {
+                TokenKind::Word
+                    if parse_quantity(token.raw).is_some() || parse_range(token.raw).is_some() =>
+                {
                     "word-number"
                 }
-                TokenKind::Word if known(&verbs) || known(OPERATIONS) => "word-verb",
+                TokenKind::Word if is_one_of(&keywords) || is_one_of(OPERATIONS) => "word-verb",
                 TokenKind::Word if names.contains(token.raw) => "word-name",
                 TokenKind::Word => "word-word",
             };
-            highlights.push((token.start, token.end(), kind));
-            if at == 0 && RAW_KEYWORDS.contains(&token.raw) {
+            highlights.push((token.start, token.end(), css_class));
+            if index == 0 && RAW_KEYWORDS.contains(&token.raw) {
                 let end = text[token.end() as usize..]
                     .find('\n')
                     .map_or(text.len(), |length| token.end() as usize + length);
@@ -69,22 +72,22 @@ fn comment_spans(text: &str) -> Vec<(u32, u32)> {
     let mut spans = Vec::new();
     let mut start = 0;
     for line in text.split('\n') {
-        let raw = RAW_KEYWORDS.iter().any(|word| line.starts_with(word));
-        let mut quoted = false;
-        let mut before = ' ';
-        for (at, ch) in line.char_indices() {
+        let is_free_text = RAW_KEYWORDS.iter().any(|word| line.starts_with(word));
+        let mut in_string = false;
+        let mut previous_char = ' ';
+        for (index, ch) in line.char_indices() {
             match ch {
-                '"' => quoted = !quoted,
-                '#' if !quoted
-                    && !raw
-                    && (before.is_whitespace() || ",|=<>:\"".contains(before)) =>
+                '"' => in_string = !in_string,
+                '#' if !in_string
+                    && !is_free_text
+                    && (previous_char.is_whitespace() || ",|=<>:\"".contains(previous_char)) =>
                 {
-                    spans.push(((start + at) as u32, (start + line.len()) as u32));
+                    spans.push(((start + index) as u32, (start + line.len()) as u32));
                     break;
                 }
                 _ => {}
             }
-            before = ch;
+            previous_char = ch;
         }
         start += line.len() + 1;
     }
@@ -106,16 +109,16 @@ pub fn complete(labs: Registry, text: &str, cursor: u32) -> Vec<Completion> {
     if text.len() > MAX_SOURCE_BYTES {
         return Vec::new();
     }
-    let line_start = text[..cursor].rfind('\n').map_or(0, |at| at + 1);
-    let before = &text[line_start..cursor];
-    let last_word = before.rsplit(|c: char| c.is_whitespace() || ",|(\"".contains(c)).next();
+    let line_start = text[..cursor].rfind('\n').map_or(0, |index| index + 1);
+    let line_prefix = &text[line_start..cursor];
+    let last_word = line_prefix.rsplit(|c: char| c.is_whitespace() || ",|(\"".contains(c)).next();
     let word_start = cursor - last_word.map_or(0, str::len);
-    let typed = &text[word_start..cursor];
+    let typed_prefix = &text[word_start..cursor];
     let preceding: Vec<&str> = text[line_start..word_start].split_whitespace().collect();
     let scenario = parse(labs, text).0;
-    let mut words: Vec<(String, String)> = Vec::new();
+    let mut candidates: Vec<(String, String)> = Vec::new();
     let mut offer = |entries: &[KeywordDoc]| {
-        words.extend(
+        candidates.extend(
             entries
                 .iter()
                 .map(|(word, description)| (String::from(*word), String::from(*description))),
@@ -124,30 +127,36 @@ pub fn complete(labs: Registry, text: &str, cursor: u32) -> Vec<Completion> {
     let at_command_start = match preceding.as_slice() {
         [] | ["at" | "after", _] => true,
         ["every", _, rest @ ..] => rest.len() % 2 == 0,
-        ["when", .., last] => events(labs).any(|(event, _)| event == aliases::resolve(aliases::TRIGGERS, last)) || *last == "again",
+        ["when", .., last] => {
+            events(labs)
+                .any(|(event, _)| event == alias_entry::resolve(alias_entry::TRIGGERS, last))
+                || *last == "again"
+        }
         _ => false,
     };
-    let names = |words: &mut Vec<(String, String)>| {
+    let offer_names = |candidates: &mut Vec<(String, String)>| {
         for name in known_names(&scenario) {
-            words.push((name, String::from("a node, client or group in this scenario")));
+            candidates.push((name, String::from("a node, client or group in this scenario")));
         }
     };
     let lab = preceding.first().and_then(|word| labs.declared_by(word));
-    let required = lab.map(|lab| (lab.complete)(&preceding[1..])).unwrap_or_default();
+    let lab_completions = lab.map(|lab| (lab.completions)(&preceding[1..])).unwrap_or_default();
     match preceding.as_slice() {
         _ if at_command_start => offer(&Vec::from_iter(statement_keywords(labs))),
         ["expect", rest @ ..]
-            if rest.iter().all(|word| QUANTIFIERS.iter().any(|(m, _)| m == word)) =>
+            if rest
+                .iter()
+                .all(|word| QUANTIFIERS.iter().any(|(quantifier, _)| quantifier == word)) =>
         {
             offer(QUANTIFIERS);
             offer(&Vec::from_iter(invariants(labs)));
             offer(&Vec::from_iter(metrics(labs)));
         }
-        ["expect", .., words] if metric_suffixes(labs, strip_subject(words)).next().is_some() => {
-            offer(&metric_suffixes(labs, strip_subject(words)).collect::<Vec<KeywordDoc>>());
+        ["expect", .., metric] if metric_suffixes(labs, strip_subject(metric)).next().is_some() => {
+            offer(&metric_suffixes(labs, strip_subject(metric)).collect::<Vec<KeywordDoc>>());
         }
         ["bug"] => offer(&Vec::from_iter(labs.bugs())),
-        _ if !required.is_empty() => offer(&required),
+        _ if !lab_completions.is_empty() => offer(&lab_completions),
         [_, .., "reads"] | [_, .., "reads", "by"] if let Some(lab) = lab => {
             offer(lab.info.read_modes);
         }
@@ -159,30 +168,33 @@ pub fn complete(labs: Registry, text: &str, cursor: u32) -> Vec<Completion> {
         }
         ["traffic", ..] | ["at" | "after", _, "traffic", ..] => {
             offer(TRAFFIC_OPTIONS);
-            names(&mut words);
+            offer_names(&mut candidates);
         }
         ["disk", ..] | ["at" | "after", _, "disk", ..] => {
             offer(DISK_OPTIONS);
-            names(&mut words);
+            offer_names(&mut candidates);
         }
         ["node", ..] | ["at" | "after", _, "node", ..] => {
             offer(NODE_OPTIONS);
-            names(&mut words);
+            offer_names(&mut candidates);
         }
         [.., "by"] if preceding.iter().any(|word| word.ends_with(':')) => {
             offer(&Vec::from_iter(labs.keywords(|lab| lab.operation_modes)));
         }
         [.., client] if client.ends_with(':') => offer(OPERATIONS),
         ["when"] => {
-            names(&mut words);
-            words.extend(events(labs).map(|(w, n)| (String::from(w), String::from(n))));
+            offer_names(&mut candidates);
+            candidates.extend(
+                events(labs)
+                    .map(|(event, description)| (String::from(event), String::from(description))),
+            );
         }
         ["when", _] => offer(&Vec::from_iter(events(labs))),
-        _ => names(&mut words),
+        _ => offer_names(&mut candidates),
     }
-    words.retain(|(word, _)| word.starts_with(typed) && word != typed);
-    words.truncate(MAX_COMPLETIONS);
-    words
+    candidates.retain(|(word, _)| word.starts_with(typed_prefix) && word != typed_prefix);
+    candidates.truncate(MAX_COMPLETIONS);
+    candidates
         .into_iter()
         .map(|(word, description)| Completion {
             word,

@@ -32,14 +32,14 @@ pub(super) fn check(
         let is_load = |line: &&Line<'_>| line.tokens.first().is_some_and(|it| it.raw == "load");
         if let Some(line) = lines.iter().find(is_load) {
             let mut reader = Reader::new(line, diagnostics);
-            let whole = reader.statement_span();
+            let span = reader.statement_span();
             let message = format!(
                 "placing and loading these keys takes about {} steps, exceeding the budget of \
                  {}; no keys were loaded",
                 Number::count(total).format(),
                 Number::count(MAX_PLACEMENT_COST).format()
             );
-            reader.error_at(whole, message, None);
+            reader.error_at(span, message, None);
         }
         scenario.loads.clear();
         total = startup_cost(scenario);
@@ -48,29 +48,30 @@ pub(super) fn check(
     for (index, statement) in scenario.statements.iter().enumerate() {
         let (requested, unit_cost) =
             (repeats(scenario, statement), command_cost(scenario, &statement.command));
-        let times = requested.min(MAX_REPEATS);
+        let executions = requested.min(MAX_REPEATS);
         if requested > MAX_REPEATS {
-            let message =
-                format!("statement repeats {requested} times; only the first {MAX_REPEATS} will \
-                 execute");
+            let message = format!(
+                "statement repeats {requested} times; only the first {MAX_REPEATS} will \
+                 execute"
+            );
             report(diagnostics, statement, message, true);
         }
-        let cost = unit_cost.saturating_mul(times);
+        let cost = unit_cost.saturating_mul(executions);
         if total.saturating_add(cost) <= MAX_PLACEMENT_COST {
             total += cost;
             continue;
         }
-        let shown = |steps: u64| Number::count(steps).format();
-        let before = match total {
+        let format_steps = |steps: u64| Number::count(steps).format();
+        let already_used = match total {
             0 => String::new(),
-            total => format!(", of which {} are already used", shown(total)),
+            total => format!(", of which {} are already used", format_steps(total)),
         };
         let message = format!(
             "statement skipped: rebalancing takes about {} steps ({} per execution), exceeding \
-             the budget of {}{before}",
-            shown(cost),
-            shown(unit_cost),
-            shown(MAX_PLACEMENT_COST)
+             the budget of {}{already_used}",
+            format_steps(cost),
+            format_steps(unit_cost),
+            format_steps(MAX_PLACEMENT_COST)
         );
         report(diagnostics, statement, message, false);
         dropped.push(index);
@@ -90,14 +91,7 @@ fn report(
 ) {
     if diagnostics.len() < MAX_DIAGNOSTICS {
         let ((start, end), line) = (statement.span, statement.line);
-        diagnostics.push(Diagnostic {
-            line,
-            start,
-            end,
-            message,
-            suggestion: None,
-            is_warning,
-        });
+        diagnostics.push(Diagnostic { line, start, end, message, suggestion: None, is_warning });
     }
 }
 
@@ -124,21 +118,23 @@ fn replica_count(scenario: &Scenario, cluster: &ClusterSpec) -> u64 {
 
 fn startup_cost(scenario: &Scenario) -> u64 {
     let clusters = scenario.clusters.iter();
-    let unit_cost = clusters.filter_map(|it| {
-        let preload = replica_count(scenario, it).saturating_mul(PRELOAD_COST);
-        Some(placement_cost(it)?.initial(key_count(scenario, it)).saturating_add(preload))
+    let cluster_costs = clusters.filter_map(|cluster| {
+        let preload = replica_count(scenario, cluster).saturating_mul(PRELOAD_COST);
+        Some(placement_cost(cluster)?.initial(key_count(scenario, cluster)).saturating_add(preload))
     });
-    unit_cost.fold(0, u64::saturating_add)
+    cluster_costs.fold(0, u64::saturating_add)
 }
 
 /// Cost of one execution, which places all keys of the affected clusters again.
 fn command_cost(scenario: &Scenario, command: &Command) -> u64 {
     let names: Vec<&str> = match command {
-        Command::Join(names, _)
+        Command::Join { nodes: names, .. }
         | Command::Leave(names)
-        | Command::Weight(names, _)
+        | Command::Weight { nodes: names, .. }
         | Command::Restart(names) => names.iter().map(alloc::string::String::as_str).collect(),
-        Command::Split(cluster, _) | Command::Merge(cluster, _) | Command::Move(cluster, ..) => {
+        Command::Split { cluster, .. }
+        | Command::Merge { cluster, .. }
+        | Command::Move { cluster, .. } => {
             alloc::vec![cluster.as_deref().unwrap_or("")]
         }
         _ => return 0,
@@ -146,16 +142,16 @@ fn command_cost(scenario: &Scenario, command: &Command) -> u64 {
     let mut total = 0_u64;
     for name in names {
         let cluster = name.split_once('.').map_or(name, |(cluster, _)| cluster);
-        let known = scenario.clusters.iter().any(|it| !it.name.is_empty() && it.name == cluster);
-        for it in scenario.clusters.iter().filter(|it| !known || it.name == cluster) {
+        let is_qualified =
+            scenario.clusters.iter().any(|it| !it.name.is_empty() && it.name == cluster);
+        for spec in scenario.clusters.iter().filter(|spec| !is_qualified || spec.name == cluster) {
             let recompute = match command {
                 // A restart leaves the map unchanged, but the node must catch up.
                 Command::Restart(_) => 0,
-                _ => {
-                    placement_cost(it).map_or(0, |cost| cost.after_change(key_count(scenario, it)))
-                }
+                _ => placement_cost(spec)
+                    .map_or(0, |cost| cost.after_change(key_count(scenario, spec))),
             };
-            let rescan = replica_count(scenario, it).saturating_mul(RESCAN_COST);
+            let rescan = replica_count(scenario, spec).saturating_mul(RESCAN_COST);
             total = total.saturating_add(recompute).saturating_add(rescan);
         }
     }
@@ -164,12 +160,12 @@ fn command_cost(scenario: &Scenario, command: &Command) -> u64 {
 
 /// Static estimate of how often a statement executes.
 fn repeats(scenario: &Scenario, statement: &Statement) -> u64 {
-    let When::Every { every, from, until } = &statement.when else { return 1 };
+    let When::Every { interval, from, until } = &statement.when else { return 1 };
     let end = scenario.end.unwrap_or(Time::NEVER);
     // Without `end`, a run stops a few seconds after its last statement.
     let until = until.unwrap_or(if end == Time::NEVER { *from } else { end }).min(end);
     match until.0.checked_sub(from.0) {
-        Some(span) => span / every.0.max(1) + 1,
+        Some(span) => span / interval.0.max(1) + 1,
         None => 0,
     }
 }

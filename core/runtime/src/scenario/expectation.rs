@@ -1,6 +1,6 @@
 //! Parses expectations, such as `expect staleness(a) p99 < 200ms`.
 
-use super::aliases;
+use super::alias_entry;
 use super::ast::{
     Assertion, Comparison, Expectation, Expected, MetricName, Scenario, TemporalQuantifier,
 };
@@ -10,7 +10,7 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::text::quantity::{Quantity, Unit};
-use shardlab_base::text::reader::{ErrorReported, ParseResult, Reader, range};
+use shardlab_base::text::reader::{ErrorReported, ParseResult, Reader, parse_range};
 use shardlab_base::text::token::Token;
 
 pub(super) fn parse_expectation(
@@ -33,10 +33,10 @@ pub(super) fn parse_expectation(
         return reader.expected_next("an invariant or a comparison, such as `lost = 0`");
     };
     let (word, subject) = split_name(first.raw);
-    let word = aliases::resolve(aliases::INVARIANTS, word);
-    let invariant = invariants(labs).any(|(keyword, _)| keyword == word);
-    let compared = reader.peek().is_some_and(|token| token.raw != "within");
-    let assertion = if invariant && !compared {
+    let word = alias_entry::resolve(alias_entry::INVARIANTS, word);
+    let is_invariant = invariants(labs).any(|(keyword, _)| keyword == word);
+    let has_comparison = reader.peek().is_some_and(|token| token.raw != "within");
+    let assertion = if is_invariant && !has_comparison {
         Assertion::Invariant(String::from(word), subject)
     } else {
         let metric = parse_metric(labs, reader, first)?;
@@ -64,21 +64,27 @@ pub(super) fn parse_expectation(
             ">=" => Comparison::AtLeast,
             "in" => Comparison::Within,
             other => {
-                let suggestion = match other {
-                    "==" | "is" => "=",
-                    "<>" | "=!" => "!=",
-                    "=<" => "<=",
-                    "=>" => ">=",
-                    _ if other.starts_with(char::is_alphabetic)
-                        && metric_suffixes(labs, word).next().is_some() =>
-                    {
-                        let words: Vec<_> = metric_suffixes(labs, word).collect();
-                        return reader.unknown("metric", Token { raw: other, ..operator }, &words);
-                    }
-                    _ => return reader.fail(format!("expected one of `=`, `!=`, `<`, `<=`, `>`, `>=`, `in`, found `{other}`")),
-                };
-                let message =
-                    format!("unknown operator `{other}`; did you mean `{suggestion}`?");
+                let suggestion =
+                    match other {
+                        "==" | "is" => "=",
+                        "<>" | "=!" => "!=",
+                        "=<" => "<=",
+                        "=>" => ">=",
+                        _ if other.starts_with(char::is_alphabetic)
+                            && metric_suffixes(labs, word).next().is_some() =>
+                        {
+                            let suffixes: Vec<_> = metric_suffixes(labs, word).collect();
+                            return reader.unknown(
+                                "metric",
+                                Token { raw: other, ..operator },
+                                &suffixes,
+                            );
+                        }
+                        _ => return reader.fail(format!(
+                            "expected one of `=`, `!=`, `<`, `<=`, `>`, `>=`, `in`, found `{other}`"
+                        )),
+                    };
+                let message = format!("unknown operator `{other}`; did you mean `{suggestion}`?");
                 let span = (operator.start, reader.span().1);
                 reader.error_at(span, message, Some(suggestion));
                 return Err(ErrorReported);
@@ -88,10 +94,10 @@ pub(super) fn parse_expectation(
         Assertion::Metric { metric, comparison, expected }
     };
     if reader.accept("within") {
-        let span = reader.duration("a time limit")?;
+        let time_limit = reader.duration("a time limit")?;
         match quantifier {
             TemporalQuantifier::Eventually(_) => {
-                quantifier = TemporalQuantifier::Eventually(Some(span));
+                quantifier = TemporalQuantifier::Eventually(Some(time_limit));
             }
             _ => return reader.fail(String::from("`within` requires `eventually`")),
         }
@@ -116,7 +122,7 @@ fn parse_expected(
 ) -> ParseResult<Expected> {
     if comparison == Comparison::Within {
         let word = reader.word("a range, such as `18%..22%`")?;
-        return match range(word) {
+        return match parse_range(word) {
             Some((low, high)) => {
                 check_unit(labs, reader, metric, low)?;
                 check_unit(labs, reader, metric, high)?;
@@ -125,8 +131,8 @@ fn parse_expected(
             None => reader.expected("a range, such as `18%..22%`"),
         };
     }
-    let digits = reader.peek_text().starts_with(|c: char| c.is_ascii_digit() || c == '-');
-    if digits {
+    let is_number = reader.peek_text().starts_with(|c: char| c.is_ascii_digit() || c == '-');
+    if is_number {
         let number = reader.quantity("a number")?;
         check_unit(labs, reader, metric, number)?;
         return Ok(Expected::Number(number.millionths));
@@ -161,41 +167,43 @@ fn parse_metric(
     token: Token<'_>,
 ) -> ParseResult<MetricName> {
     let (word, mut subject) = split_name(token.raw);
-    let mut words = String::from(word);
+    let mut name = String::from(word);
     while let Some(next) = reader.peek() {
-        let (word, named) = split_name(next.raw);
+        let (word, next_subject) = split_name(next.raw);
         let word = if word == "p99.9" { "p999" } else { word };
-        let longer = format!("{words}-{word}");
-        if !is_metric(labs, &longer) && !is_metric_prefix(labs, &longer) {
+        let extended_name = format!("{name}-{word}");
+        if !is_metric(labs, &extended_name) && !is_metric_prefix(labs, &extended_name) {
             break;
         }
         reader.next_token();
-        words = longer;
-        subject = named.or(subject);
+        name = extended_name;
+        subject = next_subject.or(subject);
     }
-    if is_metric(labs, &words) {
-        let word = String::from(aliases::resolve(aliases::METRICS, &words));
+    if is_metric(labs, &name) {
+        let word = String::from(alias_entry::resolve(alias_entry::METRICS, &name));
         return Ok(MetricName { keyword: word, subject });
     }
-    if invariants(labs).any(|(invariant, _)| invariant == aliases::resolve(aliases::INVARIANTS, &words)) {
+    if invariants(labs)
+        .any(|(invariant, _)| invariant == alias_entry::resolve(alias_entry::INVARIANTS, &name))
+    {
         return reader.fail(format!(
-            "expected a metric, found invariant `{words}`; write `expect {words}` without a \
+            "expected a metric, found invariant `{name}`; write `expect {name}` without a \
              comparison"
         ));
     }
-    let bare = Token { raw: word, ..token };
+    let without_subject = Token { raw: word, ..token };
     let known: Vec<_> = metrics(labs).chain(invariants(labs)).collect();
-    reader.unknown("metric", bare, &known)
+    reader.unknown("metric", without_subject, &known)
 }
 
 fn is_metric(labs: Registry, word: &str) -> bool {
-    metrics(labs).chain(aliases::METRICS.iter().copied()).any(|(known, _)| known == word)
+    metrics(labs).chain(alias_entry::METRICS.iter().copied()).any(|(known, _)| known == word)
 }
 
 /// Whether further words can extend `prefix` to a metric name or alias.
 fn is_metric_prefix(labs: Registry, prefix: &str) -> bool {
     metrics(labs)
-        .chain(aliases::METRICS.iter().copied())
+        .chain(alias_entry::METRICS.iter().copied())
         .any(|(name, _)| name.strip_prefix(prefix).is_some_and(|rest| rest.starts_with('-')))
 }
 

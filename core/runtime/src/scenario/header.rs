@@ -6,7 +6,7 @@ use super::expectation::parse_expectation;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_base::text::quantity::{Unit, quantity};
+use shardlab_base::text::quantity::{Unit, parse_quantity};
 use shardlab_base::text::reader::{ParseResult, Reader};
 use shardlab_base::{Duration, Time};
 
@@ -60,7 +60,8 @@ pub(super) fn parse_header(
             reader.next_token();
             let name = String::from(reader.word("a name")?);
             if !reader.accept(":") {
-                return reader.fail(String::from("expected `:` after the name, as in `group left: n1 n2`"));
+                return reader
+                    .fail(String::from("expected `:` after the name, as in `group left: n1 n2`"));
             }
             let members = reader.names("node names")?;
             scenario.groups.push((name, members));
@@ -75,7 +76,10 @@ pub(super) fn parse_header(
                 },
                 None => {
                     let keywords: Vec<&str> = bugs.iter().map(|(word, _)| *word).collect();
-                    return reader.fail(format!("expected a planted bug, found end of line; available: {}", keywords.join(", ")));
+                    return reader.fail(format!(
+                        "expected a planted bug, found end of line; available: {}",
+                        keywords.join(", ")
+                    ));
                 }
             }
         }
@@ -105,10 +109,11 @@ fn parse_location(reader: &mut Reader<'_, '_>, scenario: &mut Scenario) -> Parse
 /// `load file "users.csv" column 2`.
 fn parse_load(reader: &mut Reader<'_, '_>, scenario: &mut Scenario) -> ParseResult<()> {
     reader.next_token();
-    let named = reader.peek_second().is_some_and(|token| token.raw == ":");
-    let cluster = if named { Some(String::from(reader.word("a cluster")?)) } else { None };
+    let has_cluster_name = reader.peek_second().is_some_and(|token| token.raw == ":");
+    let cluster =
+        if has_cluster_name { Some(String::from(reader.word("a cluster")?)) } else { None };
     reader.accept(":");
-    let loaded: u64 = scenario.loads.iter().map(|load| u64::from(load.count)).sum();
+    let loaded_keys: u64 = scenario.loads.iter().map(|load| u64::from(load.count)).sum();
     let mut spec = LoadSpec {
         cluster,
         count: 0,
@@ -140,12 +145,12 @@ fn parse_load(reader: &mut Reader<'_, '_>, scenario: &mut Scenario) -> ParseResu
             spec.source = LoadSource::File { name, column };
         }
         _ => {
-            let remaining = MAX_KEYS.saturating_sub(loaded).max(1);
+            let remaining = MAX_KEYS.saturating_sub(loaded_keys).max(1);
             // Only the first load may be sampled: sampling distorts the proportions between loads.
             let count = reader.count(
                 "a number of keys",
                 1,
-                if loaded == 0 { MAX_SAMPLED_KEYS } else { remaining },
+                if loaded_keys == 0 { MAX_SAMPLED_KEYS } else { remaining },
             )?;
             (spec.count, spec.sampled_from) =
                 (count.min(remaining) as u32, (count > remaining).then_some(count));
@@ -174,5 +179,5 @@ fn parse_load(reader: &mut Reader<'_, '_>, scenario: &mut Scenario) -> ParseResu
 
 #[must_use]
 pub fn is_number(word: &str) -> bool {
-    quantity(word).is_some_and(|quantity| quantity.unit == Unit::Plain)
+    parse_quantity(word).is_some_and(|quantity| quantity.unit == Unit::Unitless)
 }

@@ -26,9 +26,9 @@ pub struct Interleavings {
 }
 
 /// The multinomial coefficient of the session lengths, saturating at `u64::MAX`.
-fn count_interleavings(steps: impl Iterator<Item = usize>) -> u64 {
+fn count_interleavings(session_lengths: impl Iterator<Item = usize>) -> u64 {
     let (mut step_count, mut combinations) = (0_u128, 1_u128);
-    for count in steps {
+    for count in session_lengths {
         for position in 1..=count as u128 {
             step_count += 1;
             // The division is exact: each intermediate value is itself a multinomial coefficient.
@@ -44,7 +44,7 @@ fn count_interleavings(steps: impl Iterator<Item = usize>) -> u64 {
 impl Interleavings {
     /// Returns `None` if there are diagnostics, or fewer than two sessions with untimed steps.
     #[must_use]
-    pub fn of(labs: Registry, text: &str) -> Option<Self> {
+    pub fn from_source(labs: Registry, text: &str) -> Option<Self> {
         let (scenario, diagnostics) = parse(labs, text);
         if !diagnostics.is_empty() {
             return None;
@@ -52,17 +52,17 @@ impl Interleavings {
         let mut names: Vec<&str> = Vec::new();
         let mut sessions: Vec<Vec<String>> = Vec::new();
         let (mut prefix, mut suffix) = (String::new(), String::new());
-        for (number, line) in (1..).zip(text.lines()) {
-            let mut statements = scenario.statements.iter().filter(|it| it.line == number);
+        for (line_number, line) in (1..).zip(text.lines()) {
+            let mut statements = scenario.statements.iter().filter(|it| it.line == line_number);
             let step = statements.clone().find(|it| it.command.is_step());
             let name = line.split_once(':').map(|(name, _)| name.trim());
             if let (Some(_), Some(name)) = (step, name.filter(|name| !name.contains(' '))) {
-                let at = names.iter().position(|known| *known == name).unwrap_or_else(|| {
+                let session = names.iter().position(|known| *known == name).unwrap_or_else(|| {
                     names.push(name);
                     sessions.push(Vec::new());
                     names.len() - 1
                 });
-                sessions[at].push(String::from(line.trim()));
+                sessions[session].push(String::from(line.trim()));
                 continue;
             }
             let is_caption = statements.any(|it| matches!(it.command, Command::Say(_)));
@@ -85,10 +85,10 @@ impl Interleavings {
 
     /// The source of the interleaving with the given rank, or of a random one if `is_sampled`.
     #[must_use]
-    pub fn text(&self, number: u64, is_sampled: bool) -> String {
+    pub fn text(&self, rank_or_seed: u64, is_sampled: bool) -> String {
         let mut remaining: Vec<usize> = self.sessions.iter().map(Vec::len).collect();
-        let mut rng = Rng::derive(number, SAMPLING_RNG_STREAM);
-        let (mut combinations, mut rank) = (self.total, number);
+        let mut rng = Rng::derive(rank_or_seed, SAMPLING_RNG_STREAM);
+        let (mut combinations, mut rank) = (self.total, rank_or_seed);
         let mut text = self.prefix.clone();
         loop {
             let step_count: usize = remaining.iter().sum();
@@ -96,9 +96,9 @@ impl Interleavings {
                 break;
             }
             let mut draw = if is_sampled { rng.below(step_count as u64) } else { 0 };
-            let mut next = 0;
-            for (at, count) in remaining.iter().enumerate().filter(|(_, count)| **count > 0) {
-                next = at;
+            let mut next_session = 0;
+            for (session, count) in remaining.iter().enumerate().filter(|(_, count)| **count > 0) {
+                next_session = session;
                 let branch_size =
                     (u128::from(combinations) * *count as u128 / step_count as u128) as u64;
                 let is_chosen = if is_sampled { draw < *count as u64 } else { rank < branch_size };
@@ -109,10 +109,10 @@ impl Interleavings {
                 draw = draw.saturating_sub(*count as u64);
                 rank = rank.saturating_sub(branch_size);
             }
-            let steps = &self.sessions[next];
-            text.push_str(&steps[steps.len() - remaining[next]]);
+            let steps = &self.sessions[next_session];
+            text.push_str(&steps[steps.len() - remaining[next_session]]);
             text.push('\n');
-            remaining[next] -= 1;
+            remaining[next_session] -= 1;
         }
         text.push_str(&self.suffix);
         text

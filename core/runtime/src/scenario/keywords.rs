@@ -6,16 +6,13 @@ pub use shardlab_base::text::KeywordDoc;
 use crate::client;
 use crate::lab::Registry;
 
-const HEADER: &[KeywordDoc] = &[
+const SETUP_KEYWORDS: &[KeywordDoc] = &[
     ("title", "the scenario's title"),
     ("summary", "a one-line description"),
     ("tags", "search tags"),
     ("seed", "the seed for all randomness in the run"),
     ("end", "the time at which the run ends"),
-    (
-        "vary",
-        "run the scenario once per value of a parameter and plot the results",
-    ),
+    ("vary", "run the scenario once per value of a parameter and plot the results"),
     ("network", "configure all links: latency, bandwidth, loss"),
     ("link", "configure the links between specific nodes"),
     (
@@ -34,7 +31,7 @@ const HEADER: &[KeywordDoc] = &[
     ("region", "assign nodes to a region"),
 ];
 
-const BODY: &[KeywordDoc] = &[
+const BODY_KEYWORDS: &[KeywordDoc] = &[
     ("table", "declare a table's columns and their sizes; the first column is the key"),
     ("groups", "partition a table vertically into column groups"),
     ("query", "declare a single-row query and its percentage of the workload"),
@@ -57,10 +54,7 @@ const BODY: &[KeywordDoc] = &[
     ("resume", "resume paused nodes"),
     ("wipe", "crash nodes and erase their disks"),
     ("corrupt", "corrupt a record on disk"),
-    (
-        "tear",
-        "make the next crash randomly lose, complete or tear each in-flight write",
-    ),
+    ("tear", "make the next crash randomly lose, complete or tear each in-flight write"),
     ("skew", "shift a wall clock; timeouts and leases use the monotonic clock and are unaffected"),
     ("drift", "make a node's clocks run fast or slow"),
     ("partition", "partition the network between two sets of nodes"),
@@ -96,14 +90,17 @@ const BODY: &[KeywordDoc] = &[
 
 pub fn statement_keywords(labs: Registry) -> impl Iterator<Item = KeywordDoc> + Clone {
     let lab_keywords = labs.keywords(|lab| lab.statements).chain(labs.keywords(|lab| lab.commands));
-    HEADER.iter().copied().chain(lab_keywords).chain(BODY.iter().copied())
+    SETUP_KEYWORDS.iter().copied().chain(lab_keywords).chain(BODY_KEYWORDS.iter().copied())
 }
 
 pub const OPERATIONS: &[KeywordDoc] = &[
     ("get", "read a key"),
     ("put", "write a key"),
     ("delete", "delete a key"),
-    ("scan", "read a number of keys in order from a start key; not a consistent snapshot across nodes"),
+    (
+        "scan",
+        "read a number of keys in order from a start key; not a consistent snapshot across nodes",
+    ),
     ("cas", "write a key if it has the expected value (compare-and-swap)"),
     ("append", "append to a key's value"),
 ];
@@ -123,10 +120,7 @@ pub const NEMESIS_FAULTS: &[KeywordDoc] = &[
     ("jump", "shift a wall clock by up to a minute"),
     ("corrupt", "corrupt a record on disk; detected on restart"),
     ("tear", "crash a node so that each in-flight write is lost, completed or torn"),
-    (
-        "full",
-        "fill a disk temporarily; a failed write halts the node until space is freed",
-    ),
+    ("full", "fill a disk temporarily; a failed write halts the node until space is freed"),
     ("lie", "make a disk acknowledge writes before they are durable, without crashing its node"),
     ("replay", "deliver a delayed duplicate of one message"),
     ("campaign", "force a node to start an election"),
@@ -162,10 +156,7 @@ pub const DISK_OPTIONS: &[KeywordDoc] = &[
     ("group-commit", "group commit: one fsync covers all writes issued before it started"),
     ("single", "one fsync per write"),
     ("bandwidth", "transfer rate: bandwidth 100MB/s, or none for no limit"),
-    (
-        "size",
-        "capacity, beyond which writes fail: size 10kB, or none for no limit",
-    ),
+    ("size", "capacity, beyond which writes fail: size 10kB, or none for no limit"),
     ("full", "leave no free space until `size` is set again"),
     ("fails", "percentage of writes that fail with an I/O error: fails 1%"),
     ("lie", "acknowledge writes immediately but make them durable only after a delay: lie 200ms"),
@@ -173,7 +164,10 @@ pub const DISK_OPTIONS: &[KeywordDoc] = &[
 ];
 
 pub const NODE_OPTIONS: &[KeywordDoc] = &[
-    ("message", "processing time per message, during which other messages queue: message 50us, or none"),
+    (
+        "message",
+        "processing time per message, during which other messages queue: message 50us, or none",
+    ),
     ("entry", "additional processing time per entry in a message: entry 5us, or none"),
     ("nic", "outbound NIC bandwidth, shared by all of the node's links: nic 10MB/s, or none"),
     ("slow", "slowdown factor for processing and disk I/O, but not for links: slow 10x"),
@@ -231,10 +225,10 @@ pub fn is_duration(labs: Registry, metric: &str) -> bool {
 
 /// Suffixes that extend a metric name: `staleness p99` means `staleness-p99`.
 pub fn metric_suffixes(labs: Registry, prefix: &str) -> impl Iterator<Item = KeywordDoc> + '_ {
-    let rest = move |(metric, description): KeywordDoc| -> Option<KeywordDoc> {
+    let suffix_of = move |(metric, description): KeywordDoc| -> Option<KeywordDoc> {
         Some((metric.strip_prefix(prefix)?.strip_prefix('-')?, description))
     };
-    metrics(labs).filter_map(rest)
+    metrics(labs).filter_map(suffix_of)
 }
 
 #[cfg(test)]

@@ -33,8 +33,9 @@ pub fn decode_link(link: &str) -> Result<String, LinkError> {
     };
     let version = link.split('.').next().unwrap_or("");
     let Some(body) = link.strip_prefix("1.") else {
-        let newer = !version.is_empty() && version.bytes().all(|b| b.is_ascii_digit());
-        return if newer && link.contains('.') {
+        let has_numeric_version =
+            !version.is_empty() && version.bytes().all(|b| b.is_ascii_digit());
+        return if has_numeric_version && link.contains('.') {
             fail("This link was created by a newer version of Shardlab.", String::new())
         } else {
             fail("This is not a Shardlab link.", String::new())
@@ -47,34 +48,34 @@ pub fn decode_link(link: &str) -> Result<String, LinkError> {
     let valid_len =
         body.bytes().take_while(|b| b.is_ascii_alphanumeric() || b"-_".contains(b)).count();
     let all_valid = valid_len == body.len();
-    let mut usable = valid_len;
+    let mut decodable_len = valid_len;
     // A single trailing base64 character does not encode a whole byte.
-    if usable % 4 == 1 {
-        usable -= 1;
+    if decodable_len % 4 == 1 {
+        decodable_len -= 1;
     }
-    let lenient = base64::engine::GeneralPurpose::new(
+    let lenient_decoder = base64::engine::GeneralPurpose::new(
         &base64::alphabet::URL_SAFE,
         base64::engine::GeneralPurposeConfig::new()
             .with_encode_padding(false)
             .with_decode_allow_trailing_bits(true)
             .with_decode_padding_mode(base64::engine::DecodePaddingMode::RequireNone),
     );
-    let compressed = lenient.decode(&body.as_bytes()[..usable]).unwrap_or_default();
+    let compressed = lenient_decoder.decode(&body.as_bytes()[..decodable_len]).unwrap_or_default();
     let (bytes, complete) = inflate(&compressed);
     // The checksum does not cover trailing bits, so require the canonical encoding.
     let is_canonical = all_valid && URL_SAFE_NO_PAD.encode(&compressed) == body;
     match String::from_utf8(bytes) {
         Ok(text) if complete && is_canonical => Ok(text),
-        Ok(text) => fail(DAMAGED, text),
+        Ok(text) => fail(DAMAGED_LINK_MESSAGE, text),
         Err(error) => {
             let valid_len = error.utf8_error().valid_up_to();
             let recovered = String::from_utf8_lossy(&error.as_bytes()[..valid_len]).into_owned();
-            fail(DAMAGED, recovered)
+            fail(DAMAGED_LINK_MESSAGE, recovered)
         }
     }
 }
 
-const DAMAGED: &str = "This link is damaged: it was truncated or modified.";
+const DAMAGED_LINK_MESSAGE: &str = "This link is damaged: it was truncated or modified.";
 
 /// Decompresses as much as possible. The flag is true for a complete stream with a valid checksum
 /// and no trailing data.
@@ -126,19 +127,27 @@ mod tests {
             let text = "ring b: 4 nodes, 150 vnodes, 3 replicas\n"[..length].to_string();
             let link = encode_link(&text);
             assert_eq!(decode_link(&link).as_deref(), Ok(&*text));
-            for letter in "AQgwz9-_.= %".chars() {
-                let longer = alloc::format!("{link}{letter}");
-                let error = decode_link(&longer).expect_err(&longer);
-                assert_eq!((&*error.message, &*error.recovered), (DAMAGED, &*text), "{longer}");
+            for character in "AQgwz9-_.= %".chars() {
+                let extended_link = alloc::format!("{link}{character}");
+                let error = decode_link(&extended_link).expect_err(&extended_link);
+                assert_eq!(
+                    (&*error.message, &*error.recovered),
+                    (DAMAGED_LINK_MESSAGE, &*text),
+                    "{extended_link}"
+                );
             }
             for end in 2..link.len() {
                 assert!(decode_link(&link[..end]).is_err(), "{}", &link[..end]);
             }
             // Nonzero trailing bits must be rejected.
-            for letter in "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_".chars()
+            for character in
+                "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_".chars()
             {
-                let other = alloc::format!("{}{letter}", &link[..link.len() - 1]);
-                assert!(other == link || decode_link(&other).is_err(), "{other}");
+                let altered_link = alloc::format!("{}{character}", &link[..link.len() - 1]);
+                assert!(
+                    altered_link == link || decode_link(&altered_link).is_err(),
+                    "{altered_link}"
+                );
             }
         }
     }

@@ -10,7 +10,7 @@ mod warnings;
 
 pub(super) use warnings::check_faults;
 
-use super::aliases;
+use super::alias_entry;
 use super::ast::{Command, Scenario, Statement};
 use super::check::LEADER;
 use super::keywords::NEMESIS_FAULTS;
@@ -21,7 +21,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use schedule::generate_schedule;
 use shardlab_base::text::quantity::Unit;
-use shardlab_base::text::reader::{ParseResult, Reader, range};
+use shardlab_base::text::reader::{ParseResult, Reader, parse_range};
 use shardlab_base::{Duration, Time};
 use targets::NemesisTargets;
 
@@ -89,7 +89,10 @@ pub(super) fn parse_nemesis(reader: &mut Reader<'_, '_>) -> ParseResult<Command>
             }
             raw => {
                 reader.next_token();
-                match NEMESIS_FAULTS.iter().find(|(word, _)| *word == aliases::resolve(aliases::FAULTS, raw)) {
+                match NEMESIS_FAULTS
+                    .iter()
+                    .find(|(word, _)| *word == alias_entry::resolve(alias_entry::FAULTS, raw))
+                {
                     Some((word, _)) => spec.faults.push(word),
                     None => return reader.unknown("fault", token, NEMESIS_FAULTS),
                 }
@@ -108,8 +111,8 @@ pub(super) fn parse_nemesis(reader: &mut Reader<'_, '_>) -> ParseResult<Command>
 }
 
 fn parse_duration_range(reader: &mut Reader<'_, '_>) -> ParseResult<(Duration, Duration)> {
-    let ahead = reader.peek_text();
-    if let Some((low, high)) = range(ahead) {
+    let next_text = reader.peek_text();
+    if let Some((low, high)) = parse_range(next_text) {
         reader.next_token();
         if low.unit != Unit::Time || high.unit != Unit::Time || low.millionths < 0 {
             return reader.expected("a duration range, such as `500ms..2s`");
@@ -127,11 +130,11 @@ fn parse_duration_range(reader: &mut Reader<'_, '_>) -> ParseResult<(Duration, D
 
 /// Appends the statements that each nemesis generates.
 pub(super) fn expand(scenario: &mut Scenario) {
-    let targets = NemesisTargets::of(scenario);
+    let targets = NemesisTargets::from_scenario(scenario);
     let mut expanded: Vec<Statement> = Vec::new();
-    for (number, statement) in (0..).zip(&scenario.statements) {
+    for (statement_index, statement) in (0..).zip(&scenario.statements) {
         let Command::Nemesis(spec) = &statement.command else { continue };
-        let text = generate_schedule(spec, scenario.seed, number, &targets).join("\n");
+        let text = generate_schedule(spec, scenario.seed, statement_index, &targets).join("\n");
         let (parsed, _) = parse(scenario.labs, &text);
         expanded.extend(parsed.statements.into_iter().map(|expanded| Statement {
             span: statement.span,
@@ -146,20 +149,23 @@ pub(super) fn expand(scenario: &mut Scenario) {
 #[must_use]
 pub fn expand_source(labs: Registry, text: &str) -> Option<String> {
     let (scenario, _) = parse(labs, text);
-    let targets = NemesisTargets::of(&scenario);
+    let targets = NemesisTargets::from_scenario(&scenario);
     let mut out = String::with_capacity(text.len() * 2);
-    let mut found = false;
+    let mut has_nemesis = false;
     for (line_number, line) in (1..).zip(text.lines()) {
-        let nemesis = (0..).zip(&scenario.statements).find_map(|(number, statement)| {
-            match &statement.command {
-                Command::Nemesis(spec) if statement.line == line_number => Some((number, spec)),
-                _ => None,
-            }
-        });
+        let nemesis =
+            (0..).zip(&scenario.statements).find_map(
+                |(statement_index, statement)| match &statement.command {
+                    Command::Nemesis(spec) if statement.line == line_number => {
+                        Some((statement_index, spec))
+                    }
+                    _ => None,
+                },
+            );
         match nemesis {
-            Some((number, spec)) => {
-                found = true;
-                for line in generate_schedule(spec, scenario.seed, number, &targets) {
+            Some((statement_index, spec)) => {
+                has_nemesis = true;
+                for line in generate_schedule(spec, scenario.seed, statement_index, &targets) {
                     out.push_str(&line);
                     out.push('\n');
                 }
@@ -170,5 +176,5 @@ pub fn expand_source(labs: Registry, text: &str) -> Option<String> {
             }
         }
     }
-    found.then_some(out)
+    has_nemesis.then_some(out)
 }

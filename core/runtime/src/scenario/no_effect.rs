@@ -31,10 +31,10 @@ fn check_target_exists(
     lines: &[Line<'_>],
     diagnostics: &mut Vec<Diagnostic>,
 ) {
-    let (what, name, known) = match &statement.command {
-        Command::Split(Some(subject), _)
-        | Command::Merge(Some(subject), _)
-        | Command::Move(Some(subject), ..)
+    let (target_kind, name, exists) = match &statement.command {
+        Command::Split { cluster: Some(subject), .. }
+        | Command::Merge { cluster: Some(subject), .. }
+        | Command::Move { cluster: Some(subject), .. }
         | Command::Explain(Some(subject), _)
         | Command::Lab(TargetedCommand { cluster: Some(subject), .. }) => {
             ("cluster", subject, scenario.cluster_names().any(|it| it == subject))
@@ -49,11 +49,11 @@ fn check_target_exists(
         }
         _ => return,
     };
-    if known {
+    if exists {
         return;
     }
     let (start, end) = span_of(lines, statement, name);
-    let message = format!("unknown {what} `{name}`");
+    let message = format!("unknown {target_kind} `{name}`");
     let line = statement.line;
     report(
         diagnostics,
@@ -65,8 +65,9 @@ fn check_target_exists(
 fn no_effect_reason(scenario: &Scenario, command: &Command) -> Option<String> {
     let targets = |subject: &Subject| {
         let subject = subject.clone();
-        let all = scenario.clusters.iter();
-        all.filter(move |cluster| subject.as_deref().is_none_or(|subject| subject == cluster.name))
+        let clusters = scenario.clusters.iter();
+        clusters
+            .filter(move |cluster| subject.as_deref().is_none_or(|subject| subject == cluster.name))
     };
     let has_clients = |cluster: &ClusterSpec| cluster.kind.lab().has_clients;
     // Placement analyses are handled by `check::names_and_timing`.
@@ -75,7 +76,10 @@ fn no_effect_reason(scenario: &Scenario, command: &Command) -> Option<String> {
         && !scenario.clusters.iter().any(has_clients)
         && matches!(
             command,
-            Command::Get(..) | Command::Put(..) | Command::Delete(..) | Command::Traffic(_)
+            Command::Get { .. }
+                | Command::Put { .. }
+                | Command::Delete { .. }
+                | Command::Traffic(_)
         )
     {
         let hint = scenario.clusters.iter().find_map(|it| it.kind.lab().traffic_hint);
@@ -83,19 +87,22 @@ fn no_effect_reason(scenario: &Scenario, command: &Command) -> Option<String> {
             (Command::Traffic(_), Some(text)) => format!("; {text}"),
             _ => String::new(),
         };
-        return Some(format!("client operations have no effect: {}{hint}", no_store_hint(scenario)));
+        return Some(format!(
+            "client operations have no effect: {}{hint}",
+            no_store_hint(scenario)
+        ));
     }
-    if let Command::Get(client, ..)
-    | Command::Put(client, ..)
-    | Command::Delete(client, ..)
-    | Command::Batch(client, ..) = command
+    if let Command::Get { client, .. }
+    | Command::Put { client, .. }
+    | Command::Delete { client, .. }
+    | Command::Batch { client, .. } = command
     {
-        let (subject, short) = client.split_once('.').unwrap_or(("", client));
+        let (subject, local_name) = client.split_once('.').unwrap_or(("", client));
         let is_node = |cluster: &ClusterSpec| {
-            let number = short.strip_prefix('n').and_then(|it| it.parse::<u32>().ok());
+            let number = local_name.strip_prefix('n').and_then(|it| it.parse::<u32>().ok());
             (subject.is_empty() || subject == cluster.name)
-                && number.is_some_and(|it| {
-                    (1..=cluster.kind.capabilities().nodes(&cluster.common)).contains(&it)
+                && number.is_some_and(|number| {
+                    (1..=cluster.kind.capabilities().nodes(&cluster.common)).contains(&number)
                 })
         };
         return scenario.clusters.iter().any(is_node).then(|| {
@@ -104,22 +111,24 @@ fn no_effect_reason(scenario: &Scenario, command: &Command) -> Option<String> {
     }
     let (subject, is_supported, advice): (&Subject, fn(&ClusterSpec) -> bool, &str) = match command
     {
-        Command::Split(subject, _) | Command::Merge(subject, _) => {
-            (subject, has_ranges, "`split` and `merge` require range partitioning, such as \
-             `range 3 nodes, split at \"m\"`")
-        }
-        Command::Move(subject, ..) => (
+        Command::Split { cluster: subject, .. } | Command::Merge { cluster: subject, .. } => (
             subject,
-            has_table,
+            has_ranges,
+            "`split` and `merge` require range partitioning, such as \
+             `range 3 nodes, split at \"m\"`",
+        ),
+        Command::Move { cluster: subject, .. } => (
+            subject,
+            has_assignment_table,
             "`move` requires a strategy with an assignment table, such as `slots 4 nodes`",
         ),
         Command::Explain(subject, _) => (
             subject,
-            has_levels,
+            has_composite_partitioning,
             "`explain` requires composite partitioning, such as `layered 4 nodes, user hash 4`",
         ),
         Command::Lab(TargetedCommand { cluster: subject, names, command: lab_command, .. }) => {
-            let named = |cluster: &ClusterSpec| match names.is_empty() {
+            let is_targeted = |cluster: &ClusterSpec| match names.is_empty() {
                 // An unknown cluster is reported by `check_target_exists`.
                 true => subject.as_deref().is_none_or(|subject| {
                     subject == cluster.name
@@ -127,30 +136,38 @@ fn no_effect_reason(scenario: &Scenario, command: &Command) -> Option<String> {
                 }),
                 false => may_target(scenario, cluster, names),
             };
-            let all = || scenario.clusters.iter().filter(|it| it.kind.accepts_command(lab_command));
+            let accepting_clusters =
+                || scenario.clusters.iter().filter(|it| it.kind.accepts_command(lab_command));
             // A command that no cluster accepts is reported by `check::unsupported_commands`.
-            let has_no_effect = all().next().is_some() && !all().any(named);
+            let has_no_effect =
+                accepting_clusters().next().is_some() && !accepting_clusters().any(is_targeted);
             return has_no_effect.then(|| {
                 String::from("statement has no effect: none of its targets supports this command")
             });
         }
-        Command::Weight(names, _) => {
-            let grows = |cluster: &ClusterSpec| cluster.kind.lab().supports_join;
-            let named = |cluster: &&ClusterSpec| may_target(scenario, cluster, names);
+        Command::Weight { nodes: names, .. } => {
+            let supports_join = |cluster: &ClusterSpec| cluster.kind.lab().supports_join;
+            let is_targeted = |cluster: &&ClusterSpec| may_target(scenario, cluster, names);
             // Clusters that cannot grow are reported by `check::fixed_membership`.
-            let mut targets = scenario.clusters.iter().filter(named).peekable();
+            let mut targets = scenario.clusters.iter().filter(is_targeted).peekable();
             let has_no_effect = targets.peek().is_some()
-                && targets.clone().any(grows)
+                && targets.clone().any(supports_join)
                 && !targets.clone().any(supports_weights);
             let has_groups =
                 targets.clone().any(|cluster| !cluster.kind.capabilities().members().is_empty());
-            return has_no_effect.then(|| match targets.find(|cluster| cluster.kind.lab().uses_placement) {
-                Some(cluster) => {
-                    let word = cluster.common.strategy.keyword();
-                    format!("statement has no effect: `{word}` placement ignores weights")
+            return has_no_effect.then(|| {
+                match targets.find(|cluster| cluster.kind.lab().uses_placement) {
+                    Some(cluster) => {
+                        let keyword = cluster.common.strategy.keyword();
+                        format!("statement has no effect: `{keyword}` placement ignores weights")
+                    }
+                    None if has_groups => String::from(
+                        "statement has no effect: a replica group's weight is fixed when it joins",
+                    ),
+                    None => String::from(
+                        "statement has no effect: every node stores all keys, regardless of weight",
+                    ),
                 }
-                None if has_groups => String::from("statement has no effect: a replica group's weight is fixed when it joins"),
-                None => String::from("statement has no effect: every node stores all keys, regardless of weight"),
             });
         }
         _ => return None,
@@ -162,16 +179,16 @@ fn no_effect_reason(scenario: &Scenario, command: &Command) -> Option<String> {
 
 /// Whether any name can refer to a node of `cluster`. Unqualified names match every cluster.
 fn may_target(scenario: &Scenario, cluster: &ClusterSpec, names: &[String]) -> bool {
-    let subject = |name: &String| {
+    let matches_cluster = |name: &String| {
         name.split_once('.').is_none_or(|(subject, _)| {
             subject == cluster.name || scenario.cluster_names().all(|other| other != subject)
         })
     };
-    names.iter().any(subject)
+    names.iter().any(matches_cluster)
 }
 
 /// Whether partitions can be assigned to nodes manually.
-fn has_table(cluster: &ClusterSpec) -> bool {
+fn has_assignment_table(cluster: &ClusterSpec) -> bool {
     use Strategy::{Directory, Layered, List, Range, Slots};
     let strategy = &cluster.common.strategy;
     !cluster.kind.capabilities().members().is_empty()
@@ -183,11 +200,12 @@ fn has_table(cluster: &ClusterSpec) -> bool {
 }
 
 fn has_ranges(cluster: &ClusterSpec) -> bool {
-    let by_strategy = matches!(cluster.common.strategy, Strategy::Range { .. });
-    cluster.kind.capabilities().has_ranges() || cluster.kind.lab().uses_placement && by_strategy
+    let uses_range_strategy = matches!(cluster.common.strategy, Strategy::Range { .. });
+    cluster.kind.capabilities().has_ranges()
+        || cluster.kind.lab().uses_placement && uses_range_strategy
 }
 
-fn has_levels(cluster: &ClusterSpec) -> bool {
+fn has_composite_partitioning(cluster: &ClusterSpec) -> bool {
     cluster.kind.lab().uses_placement && matches!(cluster.common.strategy, Strategy::Layered { .. })
 }
 
@@ -196,11 +214,11 @@ fn supports_weights(cluster: &ClusterSpec) -> bool {
 }
 
 fn no_store_hint(scenario: &Scenario) -> String {
-    let word = scenario
+    let keyword = scenario
         .clusters
         .first()
         .map_or("", |cluster| cluster.kind.capabilities().keyword(&cluster.common));
-    format!("`{word}` is not a key-value store; declare one, such as `ring 3 nodes`")
+    format!("`{keyword}` is not a key-value store; declare one, such as `ring 3 nodes`")
 }
 
 /// The tenant prefix shared by all key patterns, if a cluster uses directory placement.
@@ -213,8 +231,8 @@ fn only_tenant(scenario: &Scenario) -> Option<&str> {
         _ => None,
     });
     let tenant = tenants.next()??;
-    let is_alone = !tenant.contains('{') && tenants.all(|other| other == Some(tenant));
-    (is_alone && scenario.clusters.iter().any(is_directory)).then_some(tenant)
+    let is_single_tenant = !tenant.contains('{') && tenants.all(|other| other == Some(tenant));
+    (is_single_tenant && scenario.clusters.iter().any(is_directory)).then_some(tenant)
 }
 
 /// Warns about keys that no cluster stores, or that a directory puts on one node.
@@ -249,7 +267,8 @@ fn check_bugs(scenario: &Scenario, lines: &[Line<'_>], diagnostics: &mut Vec<Dia
         if scenario.clusters.iter().any(|other| other.kind.defines_bug(bug)) {
             continue;
         }
-        let message = format!("planted bug `{}` does not apply to any cluster in this scenario", token.raw);
+        let message =
+            format!("planted bug `{}` does not apply to any cluster in this scenario", token.raw);
         let (start, end) = (token.start, token.end());
         let line = line.number;
         report(

@@ -24,10 +24,11 @@ pub(super) fn parse_batch(
             break;
         }
         if ops.len() == MAX_BATCH_SIZE {
-            return reader.fail(format!("too many operations in a batch (at most {MAX_BATCH_SIZE})"));
+            return reader
+                .fail(format!("too many operations in a batch (at most {MAX_BATCH_SIZE})"));
         }
     }
-    if ops.len() > 1 && ops.iter().any(|op| matches!(op.verb, OpKind::Scan(_))) {
+    if ops.len() > 1 && ops.iter().any(|op| matches!(op.kind, OpKind::Scan(_))) {
         return reader.fail("`scan` cannot be part of a batch".into());
     }
     let mode = if reader.accept("by") { Some(labs.parse_mode(reader)?) } else { None };
@@ -37,34 +38,36 @@ pub(super) fn parse_batch(
 fn parse_op(reader: &mut Reader<'_, '_>) -> ParseResult<Op> {
     let keyword = reader.word("an operation, such as `get` or `put`")?;
     let key = Key::new(reader.text("a key")?);
-    let value = |reader: &mut Reader<'_, '_>, what: &str| -> ParseResult<Value> {
-        let text = reader.text(what)?;
+    let parse_value = |reader: &mut Reader<'_, '_>, expected: &str| -> ParseResult<Value> {
+        let text = reader.text(expected)?;
         Ok(if text == "null" { Value::Tombstone } else { Value::Text(text.into()) })
     };
-    let mut op = Op { verb: OpKind::Get, key, value: None, expected: None };
+    let mut op = Op { kind: OpKind::Get, key, value: None, expected: None };
     match keyword {
         "get" => {}
         "scan" => {
-            op.verb = OpKind::Scan(reader.count("a number of keys", 1, MAX_SCAN_ROWS.into())? as u16);
+            op.kind =
+                OpKind::Scan(reader.count("a number of keys", 1, MAX_SCAN_ROWS.into())? as u16);
         }
-        "delete" => op.verb = OpKind::Delete,
+        "delete" => op.kind = OpKind::Delete,
         "put" => {
-            op.verb = OpKind::Put;
-            op.value = Some(value(reader, "a value")?);
+            op.kind = OpKind::Put;
+            op.value = Some(parse_value(reader, "a value")?);
         }
         "append" => {
-            op.verb = OpKind::Append;
-            op.value = Some(value(reader, "a value to append")?);
+            op.kind = OpKind::Append;
+            op.value = Some(parse_value(reader, "a value to append")?);
         }
         "cas" => {
-            op.verb = OpKind::Cas;
-            op.expected = Some(value(reader, "a value to compare with, or `null`")?);
-            op.value = Some(value(reader, "a new value")?);
+            op.kind = OpKind::Cas;
+            op.expected = Some(parse_value(reader, "a value to compare with, or `null`")?);
+            op.value = Some(parse_value(reader, "a new value")?);
         }
         other => {
-            return reader
-                .fail(format!("expected one of `get`, `put`, `delete`, `cas`, `append`, `scan`, \
-                 found `{other}`"));
+            return reader.fail(format!(
+                "expected one of `get`, `put`, `delete`, `cas`, `append`, `scan`, \
+                 found `{other}`"
+            ));
         }
     }
     Ok(op)

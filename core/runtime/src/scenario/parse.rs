@@ -1,6 +1,6 @@
 //! The parser's entry point.
 
-use super::aliases;
+use super::alias_entry;
 use super::ast::{Scenario, Statement, When};
 use super::check;
 use super::keywords::{OPERATIONS, events, statement_keywords};
@@ -14,7 +14,7 @@ use shardlab_base::text::Diagnostic;
 use shardlab_base::text::bidi::find_bidi_control;
 use shardlab_base::text::quantity::Unit;
 use shardlab_base::text::reader::{ErrorReported, ParseResult, Reader};
-use shardlab_base::text::token::{TokenKind, lines};
+use shardlab_base::text::token::{TokenKind, tokenize};
 use shardlab_base::{Duration, Time};
 
 pub const MAX_SOURCE_BYTES: usize = 256 * 1024;
@@ -34,22 +34,20 @@ pub fn parse(labs: Registry, text: &str) -> (Scenario, Vec<Diagnostic>) {
             line: 1,
             start: 0,
             end: 0,
-            message: format!(
-                "scenario is too large to run: {kilobytes} kB (at most {limit} kB)"
-            ),
+            message: format!("scenario is too large to run: {kilobytes} kB (at most {limit} kB)"),
             suggestion: None,
             is_warning: false,
         });
         return (scenario, diagnostics);
     }
-    let lines = lines(text);
+    let lines = tokenize(text);
     let mut last_when = When::Start;
-    let mut statements = 0;
+    let mut statement_count = 0;
     for line in &lines {
         let mut timing_tokens = 0;
         if !line.tokens.is_empty() {
-            statements += 1;
-            if statements > MAX_STATEMENTS {
+            statement_count += 1;
+            if statement_count > MAX_STATEMENTS {
                 let mut reader = Reader::new(line, &mut diagnostics);
                 let span = reader.statement_span();
                 let message = format!("too many statements (at most {MAX_STATEMENTS})");
@@ -88,7 +86,7 @@ pub fn parse(labs: Registry, text: &str) -> (Scenario, Vec<Diagnostic>) {
     super::nemesis::check_faults(&scenario, &lines, &mut diagnostics);
     if all_clusters_parsed {
         check::single_node_arguments(&scenario, &lines, &mut diagnostics);
-        check::unknown_names(&scenario, &lines, &mut diagnostics);
+        check::names_and_timing(&scenario, &lines, &mut diagnostics);
     }
     super::table::check(&scenario, &mut diagnostics);
     super::vary::check(&scenario, &lines, &mut diagnostics);
@@ -107,8 +105,8 @@ fn parse_statement(
     last_when: &mut When,
     timing_tokens: &mut usize,
 ) -> ParseResult<()> {
-    if let Some(mark) = find_bidi_control(reader.line()) {
-        let (span, code) = (reader.statement_span(), u32::from(mark));
+    if let Some(control_char) = find_bidi_control(reader.line()) {
+        let (span, code) = (reader.statement_span(), u32::from(control_char));
         let message = format!(
             "bidirectional control character U+{code:04X} can make this line display differently \
              from how it runs; remove it"
@@ -119,8 +117,8 @@ fn parse_statement(
     let labs = scenario.labs;
     let when = parse_when(labs, reader, last_when)?;
     *timing_tokens = reader.position();
-    let timed = when != When::Start;
-    if timed && reader.peek().is_none() {
+    let is_timed = when != When::Start;
+    if is_timed && reader.peek().is_none() {
         return reader.expected_next("a command");
     }
     let subject = parse_subject(reader);
@@ -129,15 +127,16 @@ fn parse_statement(
         reader.next_token();
         return reader.expected("a keyword");
     }
-    if !timed && subject.is_none() && header::parse_header(reader, scenario)? {
+    if !is_timed && subject.is_none() && header::parse_header(reader, scenario)? {
         reader.finish();
         return Ok(());
     }
     let span = reader.statement_span();
     let line = reader.line().number;
-    let command = parse_command::parse(labs, reader, subject.as_deref(), timed)?;
+    let command = parse_command::parse(labs, reader, subject.as_deref(), is_timed)?;
     reader.finish();
-    let when = if timed || !command.is_step() { when } else { When::At(scenario.next_step_time()) };
+    let when =
+        if is_timed || !command.is_step() { when } else { When::At(scenario.next_step_time()) };
     *last_when = when.clone();
     scenario.statements.push(Statement { span, line, when, command });
     Ok(())
@@ -151,11 +150,11 @@ fn parse_when(labs: Registry, reader: &mut Reader<'_, '_>, last: &When) -> Parse
         }
         "every" => {
             reader.next_token();
-            let every = reader.duration("an interval")?;
-            if every < Duration::millis(1) {
+            let interval = reader.duration("an interval")?;
+            if interval < Duration::millis(1) {
                 return reader.fail(String::from("interval must be at least 1ms"));
             }
-            let mut from = Time(every.0);
+            let mut from = Time(interval.0);
             let mut until = None;
             loop {
                 if reader.accept("from") {
@@ -163,47 +162,58 @@ fn parse_when(labs: Registry, reader: &mut Reader<'_, '_>, last: &When) -> Parse
                 } else if reader.accept("until") {
                     until = Some(Time(reader.duration("a time")?.0));
                 } else {
-                    return Ok(When::Every { every, from, until });
+                    return Ok(When::Every { interval, from, until });
                 }
             }
         }
         "after" => {
             reader.next_token();
-            let span = reader.duration("a time")?;
+            let offset = reader.duration("a time")?;
             match last.clone() {
-                When::Start => Ok(When::At(Time(span.0))),
-                When::At(time) => Ok(When::At(time + span)),
+                When::Start => Ok(When::At(Time(offset.0))),
+                When::At(time) => Ok(When::At(time + offset)),
                 When::On { node, event, repeats, delay } => {
-                    Ok(When::On { node, event, repeats, delay: delay + span })
+                    Ok(When::On { node, event, repeats, delay: delay + offset })
                 }
-                When::Every { .. } => reader.fail(String::from(
-                    "`after` cannot follow a repeating statement",
-                )),
+                When::Every { .. } => {
+                    reader.fail(String::from("`after` cannot follow a repeating statement"))
+                }
             }
         }
         "when" => {
             reader.next_token();
-            let known = |word: &str| events(labs).any(|(event, _)| event == aliases::resolve(aliases::TRIGGERS, word));
+            let is_event = |word: &str| {
+                events(labs)
+                    .any(|(event, _)| event == alias_entry::resolve(alias_entry::TRIGGERS, word))
+            };
             let Some(first) = reader.next_token() else {
                 return reader.expected_next("an event, such as `n1 crashed`");
             };
-            let (node, event) = if known(first.raw) {
+            let (node, event) = if is_event(first.raw) {
                 (None, first)
             } else {
                 // If a command follows directly, the first word was meant as the event.
-                let is_verb =
-                    |word: &str| !known(word) && statement_keywords(labs).any(|it| it.0 == aliases::resolve(aliases::STATEMENTS, word));
-                match reader.next_token().filter(|second| !is_verb(second.raw)) {
+                let is_command = |word: &str| {
+                    !is_event(word)
+                        && statement_keywords(labs)
+                            .any(|it| it.0 == alias_entry::resolve(alias_entry::STATEMENTS, word))
+                };
+                match reader.next_token().filter(|second| !is_command(second.raw)) {
                     Some(event) => (Some(String::from(first.raw)), event),
                     None => return reader.unknown("event", first, &Vec::from_iter(events(labs))),
                 }
             };
-            if !known(event.raw) {
+            if !is_event(event.raw) {
                 return reader.unknown("event", event, &Vec::from_iter(events(labs)));
             }
             let repeats = reader.accept("again");
             let delay = Duration::ZERO;
-            Ok(When::On { node, event: String::from(aliases::resolve(aliases::TRIGGERS, event.raw)), repeats, delay })
+            Ok(When::On {
+                node,
+                event: String::from(alias_entry::resolve(alias_entry::TRIGGERS, event.raw)),
+                repeats,
+                delay,
+            })
         }
         _ => Ok(When::Start),
     }
@@ -224,18 +234,17 @@ fn parse_subject(reader: &mut Reader<'_, '_>) -> Option<String> {
 pub(super) fn unknown_keyword<T>(
     labs: Registry,
     reader: &mut Reader<'_, '_>,
-    named: bool,
+    has_subject: bool,
 ) -> ParseResult<T> {
     if let word @ ("at" | "after" | "every" | "when") = reader.peek_text() {
         reader.next_token();
-        let message =
-            format!("timing clause `{word}` must begin the line");
+        let message = format!("timing clause `{word}` must begin the line");
         return reader.fail(message);
     }
     match reader.next_token() {
         // After `c1:` or `b:`, assume an operation unless the word resembles a statement keyword.
         Some(token)
-            if named
+            if has_subject
                 && reader
                     .suggest(token.raw, &Vec::from_iter(statement_keywords(labs)))
                     .is_none() =>
@@ -248,6 +257,6 @@ pub(super) fn unknown_keyword<T>(
 }
 
 /// Parses a number without a unit, in millionths.
-pub(super) fn parse_unitless(reader: &mut Reader<'_, '_>, what: &str) -> ParseResult<u64> {
-    reader.amount(what, Unit::Plain)
+pub(super) fn parse_unitless(reader: &mut Reader<'_, '_>, expected: &str) -> ParseResult<u64> {
+    reader.amount(expected, Unit::Unitless)
 }

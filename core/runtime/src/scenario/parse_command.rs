@@ -1,6 +1,6 @@
 //! Parses commands: faults, topology changes, client operations and captions.
 
-use super::aliases;
+use super::alias_entry;
 use super::ast::{Command, DiskChange, TargetedCommand, TrafficSpec};
 use super::header::MAX_VALUE_BYTES;
 use super::keywords::{DISK_OPTIONS, NODE_OPTIONS, OPERATIONS};
@@ -20,8 +20,8 @@ use shardlab_base::text::reader::{ParseResult, Reader};
 use shardlab_base::text::token::TokenKind;
 use shardlab_base::{DelayDistribution, Duration};
 use shardlab_placement::prune::parse_conditions;
-use shardlab_sim::clock::DRIFT_MAX;
-use shardlab_sim::disk::DEPTH_MAX;
+use shardlab_sim::clock::MAX_DRIFT_PPM;
+use shardlab_sim::disk::MAX_SYNC_DEPTH;
 use shardlab_sim::{LinkChange, MessageFault, NodeCostChange};
 use shardlab_storage::Value;
 
@@ -45,36 +45,36 @@ pub(super) fn parse(
     labs: Registry,
     reader: &mut Reader<'_, '_>,
     subject: Option<&str>,
-    timed: bool,
+    is_timed: bool,
 ) -> ParseResult<Command> {
     if let Some(subject) = subject
         && OPERATIONS.iter().any(|(word, _)| *word == reader.peek_text())
     {
         return parse_operation(labs, reader, String::from(subject));
     }
-    let prefix = |names: Vec<String>| match subject {
+    let qualify = |names: Vec<String>| match subject {
         Some(cluster) => names.into_iter().map(|name| format!("{cluster}.{name}")).collect(),
         None => names,
     };
-    let verb = aliases::resolve(aliases::STATEMENTS, reader.peek_text());
-    let nodes = "node names, such as `n1 n2`";
-    if let Some((word, names, command)) = labs.parse_command(reader)? {
+    let keyword = alias_entry::resolve(alias_entry::STATEMENTS, reader.peek_text());
+    let expected_nodes = "node names, such as `n1 n2`";
+    if let Some((lab_keyword, names, command)) = labs.parse_command(reader)? {
         if command.session().is_some() {
-            return session_step(reader, subject, (word, command));
+            return session_step(reader, subject, (lab_keyword, command));
         }
         let cluster = subject.map(String::from);
         return Ok(Command::Lab(TargetedCommand {
             cluster,
-            names: prefix(names),
-            keyword: word,
+            names: qualify(names),
+            keyword: lab_keyword,
             command,
         }));
     }
-    match verb {
+    match keyword {
         "crash" | "restart" | "pause" | "resume" | "wipe" | "corrupt" | "tear" | "leave" => {
             reader.next_token();
-            let names = prefix(reader.names(nodes)?);
-            Ok(match verb {
+            let names = qualify(reader.names(expected_nodes)?);
+            Ok(match keyword {
                 "crash" => Command::Crash(names),
                 "restart" => Command::Restart(names),
                 "pause" => Command::Pause(names),
@@ -87,42 +87,44 @@ pub(super) fn parse(
         }
         "join" => {
             reader.next_token();
-            let names = prefix(reader.names(nodes)?);
+            let names = qualify(reader.names(expected_nodes)?);
             let weight = if reader.accept(",") || reader.peek_text() == "weight" {
                 parse_weight(reader)?
             } else {
                 DEFAULT_WEIGHT
             };
-            Ok(Command::Join(names, weight))
+            Ok(Command::Join { nodes: names, weight })
         }
         "learner" => {
             reader.next_token();
-            Ok(Command::AddLearner(prefix(reader.names(nodes)?)))
+            Ok(Command::AddLearner(qualify(reader.names(expected_nodes)?)))
         }
         "weight" => {
             reader.next_token();
-            let names = prefix(reader.names(nodes)?);
-            Ok(Command::Weight(names, parse_weight(reader)?))
+            let names = qualify(reader.names(expected_nodes)?);
+            Ok(Command::Weight { nodes: names, weight: parse_weight(reader)? })
         }
         "split" | "merge" => {
             reader.next_token();
             reader.accept("at");
             let key = String::from(reader.text("a key, such as `\"m\"`")?);
             let cluster = subject.map(String::from);
-            Ok(if verb == "split" {
-                Command::Split(cluster, key)
+            Ok(if keyword == "split" {
+                Command::Split { cluster, key }
             } else {
-                Command::Merge(cluster, key)
+                Command::Merge { cluster, key }
             })
         }
         "move" => {
             reader.next_token();
             let key = String::from(reader.text("a key, a value or a tenant")?);
             if !reader.accept("to") {
-                return reader.fail(String::from("expected `to` and a destination, as in `move acme to n3`"));
+                return reader.fail(String::from(
+                    "expected `to` and a destination, as in `move acme to n3`",
+                ));
             }
             let node = String::from(reader.word("a node name")?);
-            Ok(Command::Move(subject.map(String::from), key, node))
+            Ok(Command::Move { cluster: subject.map(String::from), key, destination: node })
         }
         "explain" => {
             reader.next_token();
@@ -136,37 +138,39 @@ pub(super) fn parse(
                 Err(message) => reader.fail(message),
             }
         }
-        "clock" | "skew" | "drift" => parse_clock(reader, verb, prefix),
+        "clock" | "skew" | "drift" => parse_clock(reader, keyword, qualify),
         "disk" => {
             reader.next_token();
-            parse_disk(reader).map(|(names, change)| Command::Disk(prefix(names), change))
+            parse_disk(reader).map(|(names, change)| Command::Disk(qualify(names), change))
         }
         "node" => {
             reader.next_token();
-            parse_node_costs(reader).map(|(names, change)| Command::Node(prefix(names), change))
+            parse_node_costs(reader).map(|(names, change)| Command::Node(qualify(names), change))
         }
         "network" => {
             reader.next_token();
             let change = parse_link_change(reader)?;
             Ok(Command::Link { from: Vec::new(), to: Vec::new(), bidirectional: false, change })
         }
-        "link" | "slow" | "lose" | "duplicate" | "reorder" => parse_link(reader, verb, &prefix),
+        "link" | "slow" | "lose" | "duplicate" | "reorder" => parse_link(reader, keyword, &qualify),
         "partition" => {
             reader.next_token();
-            let left = prefix(reader.names(nodes)?);
+            let left = qualify(reader.names(expected_nodes)?);
             let one_way = reader.accept("->");
             let right = if one_way || reader.accept("|") {
-                prefix(reader.names(nodes)?)
+                qualify(reader.names(expected_nodes)?)
             } else {
                 Vec::new()
             };
-            let all_others = |side: Vec<String>| match side.as_slice() {
+            let resolve_others = |side: Vec<String>| match side.as_slice() {
                 [only] if only == "others" => Vec::new(),
                 _ => side,
             };
-            let (left, right) = (all_others(left), all_others(right));
+            let (left, right) = (resolve_others(left), resolve_others(right));
             if left.is_empty() && right.is_empty() {
-                return reader.fail(String::from("one side of a partition must name nodes, as in `partition n1 -> others`"));
+                return reader.fail(String::from(
+                    "one side of a partition must name nodes, as in `partition n1 -> others`",
+                ));
             }
             Ok(Command::Partition { left, right, one_way })
         }
@@ -174,12 +178,12 @@ pub(super) fn parse(
             reader.next_token();
             Ok(Command::Heal)
         }
-        "drop" | "delay" | "edit" => parse_message_fault(reader, verb, &prefix),
+        "drop" | "delay" | "edit" => parse_message_fault(reader, keyword, &qualify),
         "traffic" => {
             reader.next_token();
             parse_traffic(reader).map(Command::Traffic)
         }
-        "nemesis" if timed => {
+        "nemesis" if is_timed => {
             reader.next_token();
             let message = "`nemesis` cannot follow a timing clause; write `nemesis crash, from \
              1s, until 20s`";
@@ -194,25 +198,28 @@ pub(super) fn parse(
             reader.next_token();
             let text = reader.text("a quoted caption")?;
             if text.len() > MAX_CAPTION_BYTES {
-                return reader.fail(format!("caption is too long (at most {MAX_CAPTION_BYTES} bytes)"));
+                return reader
+                    .fail(format!("caption is too long (at most {MAX_CAPTION_BYTES} bytes)"));
             }
             Ok(Command::Say(String::from(text)))
         }
-        "stop" if timed => {
+        "stop" if is_timed => {
             reader.next_token();
             Ok(Command::Stop)
         }
         "stop" => {
             reader.next_token();
-            reader.fail(String::from("`stop` requires a time or an event, as in `when n5 joined stop`"))
+            reader.fail(String::from(
+                "`stop` requires a time or an event, as in `when n5 joined stop`",
+            ))
         }
         "get" | "put" | "delete" | "cas" | "append" | "scan" => {
             reader.next_token();
-            reader.fail(format!("`{verb}` requires a client, as in `c1: {verb} x`"))
+            reader.fail(format!("`{keyword}` requires a client, as in `c1: {keyword} x`"))
         }
         word if HEADER_KEYWORDS.contains(&word) || labs.declares_cluster(word) => {
             reader.next_token();
-            reader.fail(format!("`{verb}` is a declaration and must begin the line"))
+            reader.fail(format!("`{keyword}` is a declaration and must begin the line"))
         }
         _ => unknown_keyword(labs, reader, subject.is_some()),
     }
@@ -222,20 +229,21 @@ pub(super) fn parse(
 fn session_step(
     reader: &mut Reader<'_, '_>,
     subject: Option<&str>,
-    (word, mut command): (&'static str, LabCommand),
+    (keyword, mut command): (&'static str, LabCommand),
 ) -> ParseResult<Command> {
     let Some(subject) = subject else {
-        return reader.fail(format!("`{word}` requires a session, as in `t1: {word}`"));
+        return reader.fail(format!("`{keyword}` requires a session, as in `t1: {keyword}`"));
     };
     let (cluster, subject) = subject
         .split_once('.')
         .map_or((None, subject), |(cluster, subject)| (Some(cluster), subject));
     if subject.is_empty() || subject.len() > MAX_CLIENT_NAME_BYTES {
-        return reader.fail(format!("session name must be 1 to {MAX_CLIENT_NAME_BYTES} bytes long"));
+        return reader
+            .fail(format!("session name must be 1 to {MAX_CLIENT_NAME_BYTES} bytes long"));
     }
     command.set_session(subject);
     let cluster = cluster.map(String::from);
-    Ok(Command::Lab(TargetedCommand { cluster, names: Vec::new(), keyword: word, command }))
+    Ok(Command::Lab(TargetedCommand { cluster, names: Vec::new(), keyword: keyword, command }))
 }
 
 fn parse_operation(
@@ -244,24 +252,27 @@ fn parse_operation(
     client: String,
 ) -> ParseResult<Command> {
     let (mut ops, mode) = super::operation::parse_batch(labs, reader)?;
-    let simple = ops.len() == 1 && mode.is_none();
+    let is_simple = ops.len() == 1 && mode.is_none();
     let key = |op: &Op| String::from(op.key.text());
     Ok(match ops.pop() {
-        Some(op) if simple && op.verb == OpKind::Get => Command::Get(client, key(&op)),
-        Some(op) if simple && op.verb == OpKind::Delete => Command::Delete(client, key(&op)),
-        Some(Op { verb: OpKind::Put, key, value: Some(Value::Text(value)), .. }) if simple => {
-            Command::Put(client, String::from(key.text()), String::from(&*value))
+        Some(op) if is_simple && op.kind == OpKind::Get => Command::Get { client, key: key(&op) },
+        Some(op) if is_simple && op.kind == OpKind::Delete => {
+            Command::Delete { client, key: key(&op) }
+        }
+        Some(Op { kind: OpKind::Put, key, value: Some(Value::Text(value)), .. }) if is_simple => {
+            Command::Put { client, key: String::from(key.text()), value: String::from(&*value) }
         }
         last => {
             ops.extend(last);
-            Command::Batch(client, ops, mode)
+            Command::Batch { client, ops, mode }
         }
     })
 }
 
 fn parse_weight(reader: &mut Reader<'_, '_>) -> ParseResult<u32> {
     reader.accept("weight");
-    let weight = parse_unitless(reader, "a weight, such as `2` or `0.5`")? / MILLIONTHS_PER_HUNDREDTH;
+    let weight =
+        parse_unitless(reader, "a weight, such as `2` or `0.5`")? / MILLIONTHS_PER_HUNDREDTH;
     if !(1..=100_000).contains(&weight) {
         return reader.expected("a weight from 0.01 to 1000");
     }
@@ -270,31 +281,32 @@ fn parse_weight(reader: &mut Reader<'_, '_>) -> ParseResult<u32> {
 
 fn parse_clock(
     reader: &mut Reader<'_, '_>,
-    verb: &str,
-    prefix: impl Fn(Vec<String>) -> Vec<String>,
+    keyword: &str,
+    qualify: impl Fn(Vec<String>) -> Vec<String>,
 ) -> ParseResult<Command> {
     reader.next_token();
-    if let ("clock", kind @ ("drift" | "skew")) = (verb, reader.peek_text()) {
+    if let ("clock", kind @ ("drift" | "skew")) = (keyword, reader.peek_text()) {
         reader.next_token();
-        return reader.fail(format!("expected node names, found `{kind}`; write `clock n1 {kind} …`"));
+        return reader
+            .fail(format!("expected node names, found `{kind}`; write `clock n1 {kind} …`"));
     }
-    let names = prefix(reader.names("node names")?);
-    let kind = if verb == "clock" { reader.option(&["drift", "skew"])? } else { verb };
+    let names = qualify(reader.names("node names")?);
+    let kind = if keyword == "clock" { reader.option(&["drift", "skew"])? } else { keyword };
     if kind == "drift" && reader.accept("none") {
-        return Ok(Command::Drift(names, 0));
+        return Ok(Command::Drift { nodes: names, drift_ppm: 0 });
     }
     let quantity = reader.quantity("a clock offset or drift rate, such as `-50ms` or `200ppm`")?;
     match (kind, quantity.unit) {
-        ("skew", Unit::Time) => Ok(Command::Skew(names, quantity.millionths)),
-        ("drift", Unit::Share)
-            if quantity.millionths.unsigned_abs() <= u64::from(DRIFT_MAX.unsigned_abs()) =>
+        ("skew", Unit::Time) => {
+            Ok(Command::Skew { nodes: names, offset_micros: quantity.millionths })
+        }
+        ("drift", Unit::Fraction)
+            if quantity.millionths.unsigned_abs() <= u64::from(MAX_DRIFT_PPM.unsigned_abs()) =>
         {
-            Ok(Command::Drift(names, quantity.millionths as i32))
+            Ok(Command::Drift { nodes: names, drift_ppm: quantity.millionths as i32 })
         }
         ("skew", _) => reader.expected("a clock offset, such as `50ms`"),
-        ("drift", _) => {
-            reader.expected("a drift rate of at most 50%, such as `200ppm`")
-        }
+        ("drift", _) => reader.expected("a drift rate of at most 50%, such as `200ppm`"),
         _ => reader.fail_not_one_of(kind, &["drift", "skew"]),
     }
 }
@@ -302,8 +314,8 @@ fn parse_clock(
 fn parse_disk(reader: &mut Reader<'_, '_>) -> ParseResult<(Vec<String>, DiskChange)> {
     let (mut change, mut seen) = (DiskChange::default(), Vec::new());
     let options: Vec<&str> = DISK_OPTIONS.iter().map(|(word, _)| *word).collect();
-    let named = !options.contains(&peek_option(reader));
-    let names = if named { reader.names("node names")? } else { Vec::new() };
+    let has_node_names = !options.contains(&peek_option(reader));
+    let names = if has_node_names { reader.names("node names")? } else { Vec::new() };
     reader.accept(",");
     loop {
         match parse_unique_option(reader, &options, &mut seen)? {
@@ -311,15 +323,14 @@ fn parse_disk(reader: &mut Reader<'_, '_>) -> ParseResult<(Vec<String>, DiskChan
             "sync" => change.sync = Some(parse_delay(reader, "an fsync latency")?),
             "bandwidth" => change.bandwidth = Some(parse_bandwidth(reader, "a bandwidth")?),
             "depth" => {
-                let depth = reader.count("a queue depth", 1, DEPTH_MAX.into())?;
+                let depth = reader.count("a queue depth", 1, MAX_SYNC_DEPTH.into())?;
                 change.depth = Some(depth as u32);
             }
             "group-commit" => change.group_commit = Some(true),
             "single" => change.group_commit = Some(false),
             "lie" if reader.accept("none") => change.durability_lag = Some(None),
             "lie" => {
-                change.durability_lag =
-                    Some(Some(reader.duration("a durability delay")?));
+                change.durability_lag = Some(Some(reader.duration("a durability delay")?));
             }
             "honest" => change.durability_lag = Some(None),
             "size" if reader.accept("none") => change.size = Some(None),
@@ -327,7 +338,9 @@ fn parse_disk(reader: &mut Reader<'_, '_>) -> ParseResult<(Vec<String>, DiskChan
                 change.size = Some(Some(reader.bytes("a disk capacity", u64::MAX >> 1)?));
             }
             "full" => change.size = Some(Some(0)),
-            "fails" => change.failure_rate = Some(parse_share(reader, "a percentage of writes")?),
+            "fails" => {
+                change.failure_rate = Some(parse_fraction(reader, "a percentage of writes")?)
+            }
             other => return reader.fail_not_one_of(other, &options),
         }
         if !reader.accept(",") {
@@ -338,7 +351,7 @@ fn parse_disk(reader: &mut Reader<'_, '_>) -> ParseResult<(Vec<String>, DiskChan
 
 /// The next token, with `disk` and `node` option aliases resolved.
 fn peek_option<'t>(reader: &Reader<'_, 't>) -> &'t str {
-    aliases::resolve(aliases::HARDWARE_OPTIONS, reader.peek_text())
+    alias_entry::resolve(alias_entry::HARDWARE_OPTIONS, reader.peek_text())
 }
 
 /// Parses an option, rejecting it if the statement already set the same property.
@@ -371,15 +384,17 @@ fn parse_unique_option<'t>(
 fn parse_node_costs(reader: &mut Reader<'_, '_>) -> ParseResult<(Vec<String>, NodeCostChange)> {
     let (mut change, mut seen) = (NodeCostChange::default(), Vec::new());
     let options: Vec<&str> = NODE_OPTIONS.iter().map(|(word, _)| *word).collect();
-    let named = !options.contains(&peek_option(reader));
-    let names = if named { reader.names("node names")? } else { Vec::new() };
+    let has_node_names = !options.contains(&peek_option(reader));
+    let names = if has_node_names { reader.names("node names")? } else { Vec::new() };
     reader.accept(",");
     loop {
         match parse_unique_option(reader, &options, &mut seen)? {
-            "message" => change.message = Some(parse_cost(reader, "a processing time per message")?),
-            "entry" => change.entry = Some(parse_cost(reader, "a processing time per entry")?),
+            "message" => {
+                change.per_message = Some(parse_cost(reader, "a processing time per message")?)
+            }
+            "entry" => change.per_entry = Some(parse_cost(reader, "a processing time per entry")?),
             "nic" => change.nic_rate = Some(parse_bandwidth(reader, "a NIC bandwidth")?),
-            "slow" => change.slowdown = Some(parse_factor(reader)?),
+            "slow" => change.slowdown_percent = Some(parse_factor(reader)?),
             other => return reader.fail_not_one_of(other, &options),
         }
         if !reader.accept(",") {
@@ -388,25 +403,25 @@ fn parse_node_costs(reader: &mut Reader<'_, '_>) -> ParseResult<(Vec<String>, No
     }
 }
 
-fn parse_cost(reader: &mut Reader<'_, '_>, what: &str) -> ParseResult<Duration> {
-    if reader.accept("none") { Ok(Duration::ZERO) } else { reader.duration(what) }
+fn parse_cost(reader: &mut Reader<'_, '_>, expected: &str) -> ParseResult<Duration> {
+    if reader.accept("none") { Ok(Duration::ZERO) } else { reader.duration(expected) }
 }
 
-fn parse_delay(reader: &mut Reader<'_, '_>, what: &str) -> ParseResult<DelayDistribution> {
+fn parse_delay(reader: &mut Reader<'_, '_>, expected: &str) -> ParseResult<DelayDistribution> {
     if reader.accept("none") {
         Ok(DelayDistribution::Constant(Duration::ZERO))
     } else {
-        reader.distribution(what)
+        reader.distribution(expected)
     }
 }
 
-fn parse_share(reader: &mut Reader<'_, '_>, what: &str) -> ParseResult<u32> {
-    if reader.accept("none") { Ok(0) } else { reader.fraction(what) }
+fn parse_fraction(reader: &mut Reader<'_, '_>, expected: &str) -> ParseResult<u32> {
+    if reader.accept("none") { Ok(0) } else { reader.fraction(expected) }
 }
 
 /// Parses a rate in bytes per second. `none` yields 0, which means unlimited.
-fn parse_bandwidth(reader: &mut Reader<'_, '_>, what: &str) -> ParseResult<u64> {
-    if reader.accept("none") { Ok(0) } else { reader.byte_rate(what) }
+fn parse_bandwidth(reader: &mut Reader<'_, '_>, expected: &str) -> ParseResult<u64> {
+    if reader.accept("none") { Ok(0) } else { reader.byte_rate(expected) }
 }
 
 fn parse_link_change(reader: &mut Reader<'_, '_>) -> ParseResult<LinkChange> {
@@ -416,10 +431,14 @@ fn parse_link_change(reader: &mut Reader<'_, '_>) -> ParseResult<LinkChange> {
         match parse_unique_option(reader, &options, &mut seen)? {
             "latency" => change.latency = Some(parse_delay(reader, "a latency")?),
             "bandwidth" => change.bandwidth = Some(parse_bandwidth(reader, "a bandwidth")?),
-            "loss" => change.loss = Some(parse_share(reader, "a percentage of messages")?),
-            "duplicate" => change.duplicate = Some(parse_share(reader, "a percentage of messages")?),
-            "reorder" => change.reorder = Some(parse_share(reader, "a percentage of messages")?),
-            "slow" => change.slowdown = Some(parse_factor(reader)?),
+            "loss" => change.loss_ppm = Some(parse_fraction(reader, "a percentage of messages")?),
+            "duplicate" => {
+                change.duplicate_ppm = Some(parse_fraction(reader, "a percentage of messages")?)
+            }
+            "reorder" => {
+                change.reorder_ppm = Some(parse_fraction(reader, "a percentage of messages")?)
+            }
+            "slow" => change.slowdown_percent = Some(parse_factor(reader)?),
             other => return reader.fail_not_one_of(other, &options),
         }
         if !reader.accept(",") {
@@ -434,9 +453,11 @@ fn parse_factor(reader: &mut Reader<'_, '_>) -> ParseResult<u32> {
         return Ok(100);
     }
     let word = reader.word("a slowdown factor, such as `5x`")?;
-    let number = shardlab_base::text::quantity(word.strip_suffix('x').unwrap_or(word));
-    match number.map(|quantity| (quantity.unit, quantity.millionths / MILLIONTHS_PER_HUNDREDTH as i64)) {
-        Some((Unit::Plain, hundredths @ 1..=1_000_000)) => Ok(hundredths as u32),
+    let number = shardlab_base::text::parse_quantity(word.strip_suffix('x').unwrap_or(word));
+    match number
+        .map(|quantity| (quantity.unit, quantity.millionths / MILLIONTHS_PER_HUNDREDTH as i64))
+    {
+        Some((Unit::Unitless, hundredths @ 1..=1_000_000)) => Ok(hundredths as u32),
         _ => reader.expected("a slowdown factor, such as `5x`"),
     }
 }
@@ -444,47 +465,52 @@ fn parse_factor(reader: &mut Reader<'_, '_>) -> ParseResult<u32> {
 /// `link n1 n2 latency 5ms`, `lose n1 -> n2 5%`, `slow n3 10x`, `lose 1%`.
 fn parse_link(
     reader: &mut Reader<'_, '_>,
-    verb: &str,
-    prefix: &impl Fn(Vec<String>) -> Vec<String>,
+    keyword: &str,
+    qualify: &impl Fn(Vec<String>) -> Vec<String>,
 ) -> ParseResult<Command> {
     reader.next_token();
-    let all_links = (shardlab_base::text::quantity(reader.peek_text()).is_some()
+    let all_links = (shardlab_base::text::parse_quantity(reader.peek_text()).is_some()
         || reader.peek_text() == "none")
-        && verb != "link"
+        && keyword != "link"
         || reader.peek_text().ends_with('x')
             && reader.peek_text().starts_with(|c: char| c.is_ascii_digit());
     let (mut from, mut to, mut bidirectional) = (Vec::new(), Vec::new(), false);
     if !all_links {
-        from = prefix(reader.names("node names")?);
+        from = qualify(reader.names("node names")?);
         if reader.accept("->") {
-            to = prefix(reader.names("node names")?);
+            to = qualify(reader.names("node names")?);
         } else if reader.accept("|") {
-            to = prefix(reader.names("node names")?);
+            to = qualify(reader.names("node names")?);
             bidirectional = true;
         } else {
             bidirectional = true;
-            if verb == "link" && from.len() == 2 {
+            if keyword == "link" && from.len() == 2 {
                 to.extend(from.pop());
             }
         }
-        if verb == "duplicate" && to.len() == 1 && from.len() == 1 && !has_share(reader) {
+        if keyword == "duplicate" && to.len() == 1 && from.len() == 1 && !next_is_fraction(reader) {
             let number = parse_message_number(reader)?;
             let (from, to) = (from.remove(0), to.remove(0));
             return Ok(Command::Intercept { from, to, number, action: MessageFault::Duplicate });
         }
     }
-    let messages = "a percentage of messages";
-    let change = match verb {
-        "slow" => LinkChange { slowdown: Some(parse_factor(reader)?), ..LinkChange::default() },
-        "lose" => {
-            LinkChange { loss: Some(parse_share(reader, messages)?), ..LinkChange::default() }
+    let expected = "a percentage of messages";
+    let change = match keyword {
+        "slow" => {
+            LinkChange { slowdown_percent: Some(parse_factor(reader)?), ..LinkChange::default() }
         }
-        "duplicate" => {
-            LinkChange { duplicate: Some(parse_share(reader, messages)?), ..LinkChange::default() }
-        }
-        "reorder" => {
-            LinkChange { reorder: Some(parse_share(reader, messages)?), ..LinkChange::default() }
-        }
+        "lose" => LinkChange {
+            loss_ppm: Some(parse_fraction(reader, expected)?),
+            ..LinkChange::default()
+        },
+        "duplicate" => LinkChange {
+            duplicate_ppm: Some(parse_fraction(reader, expected)?),
+            ..LinkChange::default()
+        },
+        "reorder" => LinkChange {
+            reorder_ppm: Some(parse_fraction(reader, expected)?),
+            ..LinkChange::default()
+        },
         _ => {
             reader.accept(",");
             parse_link_change(reader)?
@@ -493,14 +519,14 @@ fn parse_link(
     Ok(Command::Link { from, to, bidirectional, change })
 }
 
-fn has_share(reader: &Reader<'_, '_>) -> bool {
-    let ahead = reader.peek_text();
-    ahead.ends_with('%') || ahead.ends_with("ppm") || ahead == "none"
+fn next_is_fraction(reader: &Reader<'_, '_>) -> bool {
+    let next_text = reader.peek_text();
+    next_text.ends_with('%') || next_text.ends_with("ppm") || next_text == "none"
 }
 
 fn parse_message_number(reader: &mut Reader<'_, '_>) -> ParseResult<u32> {
-    let numbered = reader.peek().is_some_and(|token| super::header::is_number(token.raw));
-    if numbered {
+    let has_number = reader.peek().is_some_and(|token| super::header::is_number(token.raw));
+    if has_number {
         reader.count("a message position on the link", 1, 100_000).map(|n| n as u32)
     } else {
         Ok(1)
@@ -509,21 +535,21 @@ fn parse_message_number(reader: &mut Reader<'_, '_>) -> ParseResult<u32> {
 
 fn parse_message_fault(
     reader: &mut Reader<'_, '_>,
-    verb: &str,
-    prefix: &impl Fn(Vec<String>) -> Vec<String>,
+    keyword: &str,
+    qualify: &impl Fn(Vec<String>) -> Vec<String>,
 ) -> ParseResult<Command> {
     reader.next_token();
-    let name = |reader: &mut Reader<'_, '_>| -> ParseResult<String> {
+    let parse_node = |reader: &mut Reader<'_, '_>| -> ParseResult<String> {
         let name = String::from(reader.word("a node name")?);
-        Ok(prefix(alloc::vec![name]).remove(0))
+        Ok(qualify(alloc::vec![name]).remove(0))
     };
-    let from = name(reader)?;
+    let from = parse_node(reader)?;
     if !reader.accept("->") {
-        return reader.fail(format!("expected `->` after the sender, as in `{verb} n1 -> n2`"));
+        return reader.fail(format!("expected `->` after the sender, as in `{keyword} n1 -> n2`"));
     }
-    let to = name(reader)?;
+    let to = parse_node(reader)?;
     let number = parse_message_number(reader)?;
-    if verb == "edit" {
+    if keyword == "edit" {
         let mutation = match reader.word("`term` or `value`")? {
             "term" => MessageMutation::Term(reader.count("a term", 0, u64::from(u32::MAX))? as u32),
             "value" => MessageMutation::Value(reader.text("a value")?.into()),
@@ -531,7 +557,7 @@ fn parse_message_fault(
         };
         return Ok(Command::Mutate { from, to, number, mutation });
     }
-    let action = if verb == "drop" {
+    let action = if keyword == "drop" {
         MessageFault::Drop
     } else {
         reader.accept("by");
@@ -550,9 +576,9 @@ fn parse_traffic(reader: &mut Reader<'_, '_>) -> ParseResult<TrafficSpec> {
         gets: 800_000,
         puts: 200_000,
         appends: 0,
-        swaps: 0,
+        compare_and_swaps: 0,
         scans: 0,
-        writes: WritePattern::Blind,
+        write_pattern: WritePattern::Blind,
         distribution: KeyDistribution::Uniform,
         key_count: None,
         clients: 10,
@@ -562,7 +588,8 @@ fn parse_traffic(reader: &mut Reader<'_, '_>) -> ParseResult<TrafficSpec> {
         spec.name = String::from(reader.word("a name")?);
         reader.accept(":");
         if spec.name.len() > MAX_CLIENT_NAME_BYTES {
-            return reader.fail(format!("traffic name is too long (at most {MAX_CLIENT_NAME_BYTES} bytes)"));
+            return reader
+                .fail(format!("traffic name is too long (at most {MAX_CLIENT_NAME_BYTES} bytes)"));
         }
     }
     while let Some(token) = reader.peek() {
@@ -573,18 +600,14 @@ fn parse_traffic(reader: &mut Reader<'_, '_>) -> ParseResult<TrafficSpec> {
             }
             "values" | "value" => {
                 reader.next_token();
-                spec.value_bytes =
-                    Some(reader.bytes("a value size", MAX_VALUE_BYTES)? as u32);
+                spec.value_bytes = Some(reader.bytes("a value size", MAX_VALUE_BYTES)? as u32);
             }
             "closed" => {
                 reader.next_token();
-                let think = reader.accept("think");
-                let after = if think {
-                    reader.duration("a think time")?
-                } else {
-                    Duration::ZERO
-                };
-                spec.think_time = Some(after);
+                let has_think_time = reader.accept("think");
+                let think_time =
+                    if has_think_time { reader.duration("a think time")? } else { Duration::ZERO };
+                spec.think_time = Some(think_time);
             }
             "ycsb" => {
                 reader.next_token();
@@ -620,17 +643,17 @@ fn parse_traffic(reader: &mut Reader<'_, '_>) -> ParseResult<TrafficSpec> {
 
 /// `ycsb a`: the operation mix and key distribution of a YCSB core workload.
 fn parse_ycsb(reader: &mut Reader<'_, '_>, spec: &mut TrafficSpec) -> ParseResult<()> {
-    let word = reader.word("a YCSB workload from `a` to `f`")?;
-    (spec.gets, spec.puts, spec.writes) = match word.to_ascii_lowercase().as_str() {
+    let workload = reader.word("a YCSB workload from `a` to `f`")?;
+    (spec.gets, spec.puts, spec.write_pattern) = match workload.to_ascii_lowercase().as_str() {
         "a" => (500_000, 500_000, WritePattern::Blind),
         "b" | "d" => (950_000, 50_000, WritePattern::Blind),
         "c" => (1_000_000, 0, WritePattern::Blind),
         "e" => (0, 50_000, WritePattern::Inserts),
         "f" => (500_000, 500_000, WritePattern::ReadModifyWrite),
-        _ => return reader.fail_not_one_of(word, &["a", "b", "c", "d", "e", "f"]),
+        _ => return reader.fail_not_one_of(workload, &["a", "b", "c", "d", "e", "f"]),
     };
-    (spec.appends, spec.swaps, spec.scans) = (0, 0, 1_000_000 - spec.gets - spec.puts);
-    spec.distribution = if word.eq_ignore_ascii_case("d") {
+    (spec.appends, spec.compare_and_swaps, spec.scans) = (0, 0, 1_000_000 - spec.gets - spec.puts);
+    spec.distribution = if workload.eq_ignore_ascii_case("d") {
         KeyDistribution::Latest(YCSB_ZIPF_EXPONENT)
     } else {
         KeyDistribution::Zipf(YCSB_ZIPF_EXPONENT)
@@ -641,7 +664,7 @@ fn parse_ycsb(reader: &mut Reader<'_, '_>, spec: &mut TrafficSpec) -> ParseResul
 /// `80% get 20% put`
 fn parse_mix(reader: &mut Reader<'_, '_>, spec: &mut TrafficSpec) -> ParseResult<()> {
     let (mut gets, mut puts, mut deletes) = (0, 0, 0);
-    let (mut appends, mut swaps, mut scans) = (0, 0, 0);
+    let (mut appends, mut compare_and_swaps, mut scans) = (0, 0, 0);
     while reader.peek_text().ends_with('%') {
         let share = reader.fraction("a percentage of operations")?;
         match reader.word("an operation, such as `get` or `put`")? {
@@ -649,7 +672,7 @@ fn parse_mix(reader: &mut Reader<'_, '_>, spec: &mut TrafficSpec) -> ParseResult
             "put" | "puts" | "write" | "writes" => puts += share,
             "delete" | "deletes" => deletes += share,
             "append" | "appends" => appends += share,
-            "cas" => swaps += share,
+            "cas" => compare_and_swaps += share,
             "scan" | "scans" => scans += share,
             other => {
                 return reader
@@ -657,10 +680,11 @@ fn parse_mix(reader: &mut Reader<'_, '_>, spec: &mut TrafficSpec) -> ParseResult
             }
         }
     }
-    if gets + puts + deletes + appends + swaps + scans != 1_000_000 {
+    if gets + puts + deletes + appends + compare_and_swaps + scans != 1_000_000 {
         return reader.fail(String::from("operation percentages must sum to 100%"));
     }
-    (spec.gets, spec.puts, spec.appends, spec.swaps) = (gets, puts, appends, swaps);
+    (spec.gets, spec.puts, spec.appends, spec.compare_and_swaps) =
+        (gets, puts, appends, compare_and_swaps);
     spec.scans = scans;
     Ok(())
 }
@@ -671,18 +695,18 @@ fn parse_distribution(reader: &mut Reader<'_, '_>, spec: &mut TrafficSpec) -> Pa
         "uniform" => KeyDistribution::Uniform,
         "sequential" => KeyDistribution::Sequential,
         word @ ("zipf" | "latest") => {
-            let given = super::header::is_number(reader.peek_text());
-            let exponent = if given {
+            let has_exponent = super::header::is_number(reader.peek_text());
+            let exponent_thousandths = if has_exponent {
                 parse_unitless(reader, "an exponent, such as `1.1`")? / 1_000
             } else {
                 1_000
             };
-            if exponent > 5_000 {
+            if exponent_thousandths > 5_000 {
                 return reader.expected("an exponent of at most 5");
             }
             match word {
-                "zipf" => KeyDistribution::Zipf(exponent as u32),
-                _ => KeyDistribution::Latest(exponent as u32),
+                "zipf" => KeyDistribution::Zipf(exponent_thousandths as u32),
+                _ => KeyDistribution::Latest(exponent_thousandths as u32),
             }
         }
         "hot" => {

@@ -20,26 +20,26 @@ pub fn print(scenario: &Scenario) -> String {
 pub(super) fn print_line(line: &Line<'_>, prefix_len: usize) -> String {
     let mut text = String::new();
     if let Some(first) = line.tokens.first() {
-        let raw = shardlab_base::text::token::RAW_KEYWORDS.contains(&first.raw);
-        let named = line.tokens.get(1).is_some_and(|token| token.raw == ":");
+        let is_free_text = shardlab_base::text::token::RAW_KEYWORDS.contains(&first.raw);
+        let has_subject = line.tokens.get(1).is_some_and(|token| token.raw == ":");
         let prefix_len = match prefix_len {
-            0 if named => 0,
+            0 if has_subject => 0,
             0 => 1,
             count => count,
         };
-        join(&mut text, &line.tokens[..prefix_len.min(line.tokens.len())]);
+        append_tokens(&mut text, &line.tokens[..prefix_len.min(line.tokens.len())]);
         let rest = &line.tokens[prefix_len.min(line.tokens.len())..];
-        if prefix_len > 0 && (!rest.is_empty() || raw && !line.rest.is_empty()) {
+        if prefix_len > 0 && (!rest.is_empty() || is_free_text && !line.rest.is_empty()) {
             while text.chars().count() < ARGUMENT_COLUMN - 1 {
                 text.push(' ');
             }
             text.push(' ');
         }
-        if raw {
+        if is_free_text {
             text.push_str(&line.rest);
         } else {
             let mut tail = String::new();
-            join(&mut tail, rest);
+            append_tokens(&mut tail, rest);
             text.push_str(&tail);
         }
     }
@@ -56,18 +56,18 @@ pub(super) fn print_line(line: &Line<'_>, prefix_len: usize) -> String {
     text
 }
 
-fn join(text: &mut String, tokens: &[Token<'_>]) {
+fn append_tokens(text: &mut String, tokens: &[Token<'_>]) {
     let mut previous = "";
     for token in tokens {
         // Two colons in a row would become one word.
-        let tight =
+        let omit_space =
             token.kind == TokenKind::Punct && matches!(token.raw, "," | ":") && previous != ":";
         previous = token.raw;
-        if !text.is_empty() && !tight {
+        if !text.is_empty() && !omit_space {
             text.push(' ');
         }
         text.push_str(token.raw);
-        if token.kind == TokenKind::Text && (token.raw.len() < 2 || !token.raw.ends_with('"')) {
+        if token.kind == TokenKind::Quoted && (token.raw.len() < 2 || !token.raw.ends_with('"')) {
             text.push('"');
         }
     }

@@ -13,7 +13,7 @@ use alloc::vec::Vec;
 use shardlab_base::text::{ReferenceEntry, ReferenceSection};
 
 /// Chapters of statement keywords, as (title, [(keyword, example)]).
-const BEFORE_CLUSTERS: &[(&str, &[KeywordDoc])] = &[
+const CHAPTERS_BEFORE_CLUSTERS: &[(&str, &[KeywordDoc])] = &[
     (
         "Scenario settings",
         &[
@@ -40,7 +40,7 @@ const BEFORE_CLUSTERS: &[(&str, &[KeywordDoc])] = &[
     ),
 ];
 
-const AFTER_CLUSTERS: &[(&str, &[KeywordDoc])] = &[
+const CHAPTERS_AFTER_CLUSTERS: &[(&str, &[KeywordDoc])] = &[
     (
         "Vertical partitioning",
         &[
@@ -88,7 +88,10 @@ const AFTER_CLUSTERS: &[(&str, &[KeywordDoc])] = &[
             ("drop", "at 2s    drop n1 -> n2"),
             ("delay", "at 2s    delay n1 -> n2 by 50ms"),
             ("edit", "at 2s    edit n1 -> n2 term 9"),
-            ("nemesis", "nemesis  crash partition slow, every 1s..3s, lasting 500ms..2s, until 15s"),
+            (
+                "nemesis",
+                "nemesis  crash partition slow, every 1s..3s, lasting 500ms..2s, until 15s",
+            ),
             ("bug", "bug      early-ack"),
         ],
     ),
@@ -168,59 +171,62 @@ const EXAMPLE_COMPARISONS: &[(&str, &str)] = &[
 #[must_use]
 pub fn reference(labs: Registry) -> Vec<ReferenceSection> {
     let examples = Vec::from_iter(labs.keywords(|lab| lab.examples));
-    let sections = [BEFORE_CLUSTERS, &[("Clusters", &examples)], AFTER_CLUSTERS].concat();
+    let sections =
+        [CHAPTERS_BEFORE_CLUSTERS, &[("Clusters", &examples)], CHAPTERS_AFTER_CLUSTERS].concat();
     let mut chapters: Vec<ReferenceSection> =
         sections.iter().map(|(title, lines)| statement_chapter(labs, title, lines)).collect();
-    let mut chapter = |title, keywords: &[KeywordDoc], line: &dyn Fn(KeywordDoc) -> String| {
-        chapters.push(ReferenceSection::new(title, keywords, line));
-    };
-    chapter("Client operations", OPERATIONS, &|(keyword, _)| {
-        let rest = match keyword {
+    let mut add_chapter =
+        |title, keywords: &[KeywordDoc], example: &dyn Fn(KeywordDoc) -> String| {
+            chapters.push(ReferenceSection::new(title, keywords, example));
+        };
+    add_chapter("Client operations", OPERATIONS, &|(keyword, _)| {
+        let arguments = match keyword {
             "put" => " 1",
             "cas" => " 1 2",
             "scan" => " 10",
             "append" => " a",
             _ => "",
         };
-        format!("at 1s    c1: {keyword} x{rest}")
+        format!("at 1s    c1: {keyword} x{arguments}")
     });
     let commands = Vec::from_iter(labs.keywords(|lab| lab.commands));
-    chapter("Lab-specific commands", &commands, &|(keyword, description)| {
+    add_chapter("Lab-specific commands", &commands, &|(keyword, description)| {
         format!("at 1s    {}", description.split_once(": ").map_or(keyword, |(_, line)| line))
     });
     chapters.retain(|chapter: &ReferenceSection| !chapter.entries.is_empty());
     chapters.extend(labs.chapters());
-    let mut chapter = |title, keywords: &[KeywordDoc], line: &dyn Fn(KeywordDoc) -> String| {
-        chapters.push(ReferenceSection::new(title, keywords, line));
-    };
-    chapter("Traffic options", TRAFFIC_OPTIONS, &|(keyword, description)| {
+    let mut add_chapter =
+        |title, keywords: &[KeywordDoc], example: &dyn Fn(KeywordDoc) -> String| {
+            chapters.push(ReferenceSection::new(title, keywords, example));
+        };
+    add_chapter("Traffic options", TRAFFIC_OPTIONS, &|(keyword, description)| {
         let line =
             if keyword == "clients" { "20 clients" } else { option_example(keyword, description) };
         format!("traffic  c: {line}")
     });
-    chapter("Disk options", DISK_OPTIONS, &|(keyword, description)| {
+    add_chapter("Disk options", DISK_OPTIONS, &|(keyword, description)| {
         format!("disk     {}", option_example(keyword, description))
     });
-    chapter("Node options", NODE_OPTIONS, &|(keyword, description)| {
+    add_chapter("Node options", NODE_OPTIONS, &|(keyword, description)| {
         format!("node     {}", option_example(keyword, description))
     });
-    chapter("Nemesis faults", NEMESIS_FAULTS, &|(keyword, _)| {
+    add_chapter("Nemesis faults", NEMESIS_FAULTS, &|(keyword, _)| {
         format!("nemesis  {keyword}, every 1s..3s, lasting 500ms..2s, until 15s")
     });
     let bugs: Vec<_> = labs.bugs().collect();
-    chapter("Planted bugs", &bugs, &|(keyword, _)| format!("bug      {keyword}"));
-    chapter("Trigger events", &Vec::from_iter(events(labs)), &|(keyword, _)| {
+    add_chapter("Planted bugs", &bugs, &|(keyword, _)| format!("bug      {keyword}"));
+    add_chapter("Trigger events", &Vec::from_iter(events(labs)), &|(keyword, _)| {
         format!("when {keyword}  caption \"{keyword}\"")
     });
-    chapter("Invariants", &Vec::from_iter(invariants(labs)), &|(keyword, _)| {
+    add_chapter("Invariants", &Vec::from_iter(invariants(labs)), &|(keyword, _)| {
         format!("expect   {keyword}")
     });
-    let exact = |entry: KeywordDoc| -> KeywordDoc {
+    let with_details = |entry: KeywordDoc| -> KeywordDoc {
         let detailed = PERCENTILES.iter().find(|(keyword, _)| *keyword == entry.0);
         *detailed.unwrap_or(&entry)
     };
-    let metrics: Vec<KeywordDoc> = metrics(labs).map(exact).collect();
-    chapter("Metrics", &metrics, &|(keyword, _)| {
+    let metrics: Vec<KeywordDoc> = metrics(labs).map(with_details).collect();
+    add_chapter("Metrics", &metrics, &|(keyword, _)| {
         format!("expect   {keyword} {}", example_comparison(labs, keyword))
     });
     chapters
@@ -237,7 +243,7 @@ pub fn search_reference(labs: Registry, query: &str) -> Vec<ReferenceSection> {
             let entry_matches = |entry: &ReferenceEntry| {
                 matches_query(entry.keyword)
                     || matches_query(entry.description)
-                    || matches_query(&entry.line)
+                    || matches_query(&entry.example)
             };
             chapter.entries.retain(entry_matches);
         }
@@ -252,9 +258,10 @@ fn statement_chapter(
     lines: &[(&'static str, &'static str)],
 ) -> ReferenceSection {
     let to_entry = |(keyword, line): &(&'static str, &'static str)| {
-        let (_, description) =
-            statement_keywords(labs).find(|(verb, _)| verb == keyword).unwrap_or_default();
-        ReferenceEntry { keyword, description, line: (*line).to_owned() }
+        let (_, description) = statement_keywords(labs)
+            .find(|(candidate, _)| candidate == keyword)
+            .unwrap_or_default();
+        ReferenceEntry { keyword, description, example: (*line).to_owned() }
     };
     ReferenceSection { title, entries: lines.iter().map(to_entry).collect() }
 }
@@ -272,5 +279,5 @@ fn example_comparison(labs: Registry, metric: &str) -> &'static str {
     EXAMPLE_COMPARISONS
         .iter()
         .find(|(keyword, _)| *keyword == metric)
-        .map_or("= 0", |(_, claim)| *claim)
+        .map_or("= 0", |(_, comparison)| *comparison)
 }

@@ -1,20 +1,21 @@
 //! Names of replica groups, such as `g1`. A group is not a node, but `g1.leader` is.
 
 use super::ast::{Command, Scenario, Statement, When};
-use super::check::{LEADER, leader_of, referenced_names};
+use super::check::{LEADER, leader_qualifier, referenced_names};
 use crate::lab::ClusterSpec;
 use alloc::format;
 use alloc::string::String;
 
 /// Whether `name` is a replica group in every cluster that it can refer to.
 pub(super) fn is_group(scenario: &Scenario, name: &str) -> bool {
-    let (qualifier, short) =
-        name.split_once('.').map_or((None, name), |(qualifier, short)| (Some(qualifier), short));
+    let (qualifier, local_name) = name
+        .split_once('.')
+        .map_or((None, name), |(qualifier, local_name)| (Some(qualifier), local_name));
     let is_target =
         |cluster: &&ClusterSpec| qualifier.is_none_or(|qualifier| qualifier == cluster.name);
     let mut targets = scenario.clusters.iter().filter(is_target).peekable();
     targets.peek().is_some()
-        && targets.all(|cluster| cluster.kind.capabilities().is_group(short))
+        && targets.all(|cluster| cluster.kind.capabilities().is_group(local_name))
         && !scenario.is_node_set(name)
         && scenario.cluster_names().all(|cluster| cluster != name)
 }
@@ -22,16 +23,16 @@ pub(super) fn is_group(scenario: &Scenario, name: &str) -> bool {
 /// Returns `g1` for `g1.leader`, if `g1` is a replica group.
 #[must_use]
 pub fn group_of_leader<'n>(scenario: &Scenario, name: &'n str) -> Option<&'n str> {
-    leader_of(name).filter(|group| is_group(scenario, group))
+    leader_qualifier(name).filter(|group| is_group(scenario, group))
 }
 
 /// Whether `name` can also refer to a client, as `g1` does given `g1: put x 1` or `traffic g:`.
 fn is_client(scenario: &Scenario, name: &str) -> bool {
     scenario.statements.iter().any(|statement| match &statement.command {
-        Command::Get(client, ..)
-        | Command::Put(client, ..)
-        | Command::Delete(client, ..)
-        | Command::Batch(client, ..) => client == name,
+        Command::Get { client, .. }
+        | Command::Put { client, .. }
+        | Command::Delete { client, .. }
+        | Command::Batch { client, .. } => client == name,
         Command::Traffic(traffic) => {
             name.trim_end_matches(|it: char| it.is_ascii_digit()) == traffic.name
         }
@@ -52,16 +53,22 @@ pub fn misuse_warning(scenario: &Scenario, statement: &Statement) -> Option<Stri
         ));
     }
     match &statement.command {
-        Command::Leave(_) | Command::Weight(..) | Command::Lab(_) => None,
-        Command::Move(_, _, to) => {
-            let has_groups = scenario.clusters.iter().all(|it| !it.kind.capabilities().members().is_empty());
-            (has_groups && !is_group(scenario, to))
-                .then(|| format!("statement has no effect: `{to}` is not a replica group; shards \
-                 move to groups such as `g1`"))
+        Command::Leave(_) | Command::Weight { .. } | Command::Lab(_) => None,
+        Command::Move { destination: to, .. } => {
+            let has_groups =
+                scenario.clusters.iter().all(|it| !it.kind.capabilities().members().is_empty());
+            (has_groups && !is_group(scenario, to)).then(|| {
+                format!(
+                    "statement has no effect: `{to}` is not a replica group; shards \
+                 move to groups such as `g1`"
+                )
+            })
         }
         command => referenced_names(command).find(|name| is_group_only(name)).map(|name| {
-            format!("statement has no effect: `{name}` is a replica group, not a node; use \
-             `{name}.{LEADER}` for its leader")
+            format!(
+                "statement has no effect: `{name}` is a replica group, not a node; use \
+             `{name}.{LEADER}` for its leader"
+            )
         }),
     }
 }

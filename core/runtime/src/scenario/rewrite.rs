@@ -3,32 +3,46 @@
 //!
 //! Invariant: never panics, and leaves unrelated text unchanged.
 
-use super::aliases;
+use super::alias_entry;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::ops::Range;
 use shardlab_base::Time;
 use shardlab_base::text::quoted;
-use shardlab_base::text::token::{Line, Token, TokenKind, lines};
+use shardlab_base::text::token::{Line, Token, TokenKind, tokenize};
 
 #[derive(Clone, Debug)]
 pub enum Edit<'e> {
     Seed(u64),
     End(Time),
     /// Replaces all loads with a file and column.
-    LoadFile(&'e str, &'e str),
+    LoadFile {
+        file: &'e str,
+        column: &'e str,
+    },
     /// Replaces all loads with these keys, skipping any that contain a quotation mark.
     LoadKeys(&'e [&'e str]),
     /// Sets the nemesis's faults and keeps its timing; `None` removes it.
     Nemesis(Option<&'e str>),
     /// Sets the number before `option` in every `keyword` statement, as in `150 vnodes`.
-    Option(&'e str, &'e str, u32),
+    Option {
+        keyword: &'e str,
+        option: &'e str,
+        value: u32,
+    },
     /// Sets the quantity after `option` in every `keyword` statement, as in `latency 2ms`.
-    Amount(&'e str, &'e str, &'e str),
+    Amount {
+        keyword: &'e str,
+        option: &'e str,
+        value: &'e str,
+    },
     /// Replaces all clusters declared with this keyword. Commands for the old clusters then apply
     /// to all; expectations about removed ones are dropped.
-    Clusters(&'e str, Vec<String>),
+    Clusters {
+        keyword: &'e str,
+        declarations: Vec<String>,
+    },
 }
 
 /// A statement and the bytes of its lines.
@@ -44,11 +58,15 @@ impl SourceStatement<'_> {
 }
 
 fn source_statements(text: &str) -> Vec<SourceStatement<'_>> {
-    let all = lines(text);
-    let ends = all.iter().skip(1).map(|line| line.start as usize).chain([text.len()]);
+    let source_lines = tokenize(text);
+    let ends = source_lines.iter().skip(1).map(|line| line.start as usize).chain([text.len()]);
     let bytes: Vec<Range<usize>> =
-        all.iter().zip(ends).map(|(line, end)| line.start as usize..end).collect();
-    all.into_iter().zip(bytes).map(|(line, bytes)| SourceStatement { line, bytes }).collect()
+        source_lines.iter().zip(ends).map(|(line, end)| line.start as usize..end).collect();
+    source_lines
+        .into_iter()
+        .zip(bytes)
+        .map(|(line, bytes)| SourceStatement { line, bytes })
+        .collect()
 }
 
 /// The text after an edit, for a run that ends at `end`.
@@ -63,7 +81,7 @@ pub fn apply_edit(text: &str, edit: &Edit<'_>, end: Time) -> String {
                 keyword == "expect"
             })
         }
-        Edit::LoadFile(name, column) => {
+        Edit::LoadFile { file: name, column } => {
             replace_load(text, &format!("file \"{name}\" column \"{column}\""))
         }
         Edit::LoadKeys(keys) => {
@@ -76,14 +94,14 @@ pub fn apply_edit(text: &str, edit: &Edit<'_>, end: Time) -> String {
                 |keyword: &str| matches!(keyword, "at" | "when" | "every" | "end" | "expect");
             replace_statements(text, "nemesis", line.as_slice(), insert_before)
         }
-        Edit::Option(keyword, option, value) => {
+        Edit::Option { keyword, option, value } => {
             let has_keyword = |stmt: &SourceStatement<'_>| stmt.keyword() == *keyword;
-            let numbers = source_statements(text).into_iter().filter(has_keyword);
+            let statements = source_statements(text).into_iter().filter(has_keyword);
             let spans: Vec<Range<usize>> =
-                numbers.filter_map(|stmt| number_before(&stmt.line, option)).map(span).collect();
+                statements.filter_map(|stmt| number_before(&stmt.line, option)).map(span).collect();
             replace_spans(text, spans.into_iter().map(|span| (span, format!("{value}"))))
         }
-        Edit::Amount(keyword, option, value) => {
+        Edit::Amount { keyword, option, value } => {
             let mut changes = Vec::new();
             for stmt in source_statements(text).iter().filter(|stmt| stmt.keyword() == *keyword) {
                 for pair in stmt.line.tokens.windows(2) {
@@ -94,7 +112,7 @@ pub fn apply_edit(text: &str, edit: &Edit<'_>, end: Time) -> String {
             }
             replace_spans(text, changes.into_iter())
         }
-        Edit::Clusters(keyword, statements) => {
+        Edit::Clusters { keyword, declarations: statements } => {
             let retained: Vec<&str> =
                 statements.iter().filter_map(|it| Some(it.split_once(':')?.0)).collect();
             let text = strip_cluster_qualifiers(text, keyword, &retained);
@@ -115,8 +133,8 @@ fn replace_load(text: &str, keys: &str) -> String {
 #[must_use]
 pub fn with_line(text: &str, line: &str) -> String {
     let before = text.trim_end();
-    let gap = if before.is_empty() { "" } else { "\n" };
-    format!("{before}{gap}{line}\n")
+    let separator = if before.is_empty() { "" } else { "\n" };
+    format!("{before}{separator}{line}\n")
 }
 
 /// A scenario that shards a file by `column`, then resizes from `nodes` to `final_nodes`.
@@ -124,12 +142,11 @@ pub fn with_line(text: &str, line: &str) -> String {
 pub fn placement_scenario(file: &str, column: &str, (nodes, final_nodes): (u32, u32)) -> String {
     let mut text = format!("title    Sharding by {column}");
     if nodes.abs_diff(final_nodes) > 1 {
-        text +=
-            "summary  Nodes join or leave one at a time, so a row that moves twice is counted \
+        text += "summary  Nodes join or leave one at a time, so a row that moves twice is counted \
              twice.\n";
     }
     text += &format!("place    jump, {nodes} nodes\n");
-    text = apply_edit(&text, &Edit::LoadFile(file, column), Time::ZERO);
+    text = apply_edit(&text, &Edit::LoadFile { file, column }, Time::ZERO);
     for node in nodes + 1..=final_nodes {
         text += &format!("at 1s    join n{node}\n");
     }
@@ -142,17 +159,23 @@ pub fn placement_scenario(file: &str, column: &str, (nodes, final_nodes): (u32, 
 
 /// The number before `option` in the first matching statement.
 #[must_use]
-pub fn option(text: &str, keyword: &str, option: &str) -> Option<u32> {
-    let mut all = source_statements(text).into_iter().filter(|stmt| stmt.keyword() == keyword);
-    all.find_map(|stmt| number_before(&stmt.line, option)?.raw.parse().ok())
+pub fn option_value(text: &str, keyword: &str, option_value: &str) -> Option<u32> {
+    let mut statements =
+        source_statements(text).into_iter().filter(|stmt| stmt.keyword() == keyword);
+    statements.find_map(|stmt| number_before(&stmt.line, option_value)?.raw.parse().ok())
 }
 
 /// The fault keywords of the first nemesis.
 #[must_use]
-pub fn nemesis(text: &str) -> Option<String> {
+pub fn nemesis_faults(text: &str) -> Option<String> {
     let stmt = source_statements(text).into_iter().find(|stmt| stmt.keyword() == "nemesis")?;
     let faults = stmt.line.tokens.iter().skip(1).take_while(|token| token.raw != ",");
-    Some(faults.map(|token| aliases::resolve(aliases::FAULTS, token.raw)).collect::<Vec<_>>().join(" "))
+    Some(
+        faults
+            .map(|token| alias_entry::resolve(alias_entry::FAULTS, token.raw))
+            .collect::<Vec<_>>()
+            .join(" "),
+    )
 }
 
 fn span(token: Token<'_>) -> Range<usize> {
@@ -160,19 +183,19 @@ fn span(token: Token<'_>) -> Range<usize> {
 }
 
 fn number_before<'t>(line: &Line<'t>, option: &str) -> Option<Token<'t>> {
-    let at = line.tokens.iter().position(|token| token.raw == option)?;
-    line.tokens.get(at.checked_sub(1)?).copied()
+    let index = line.tokens.iter().position(|token| token.raw == option)?;
+    line.tokens.get(index.checked_sub(1)?).copied()
 }
 
 /// The spans must be sorted and disjoint.
 fn replace_spans(text: &str, changes: impl Iterator<Item = (Range<usize>, String)>) -> String {
-    let (mut out, mut done) = (String::with_capacity(text.len() + 16), 0);
+    let (mut out, mut copied_until) = (String::with_capacity(text.len() + 16), 0);
     for (bytes, replacement) in changes {
-        out.push_str(&text[done..bytes.start]);
+        out.push_str(&text[copied_until..bytes.start]);
         out.push_str(&replacement);
-        done = bytes.end;
+        copied_until = bytes.end;
     }
-    out.push_str(&text[done..]);
+    out.push_str(&text[copied_until..]);
     out
 }
 
@@ -181,22 +204,23 @@ fn replace_spans(text: &str, changes: impl Iterator<Item = (Range<usize>, String
 fn replace_statements(
     text: &str,
     keyword: &str,
-    new: &[String],
+    replacements: &[String],
     insert_before: impl Fn(&str) -> bool,
 ) -> String {
-    let all = source_statements(text);
-    let existing = all.iter().position(|stmt| stmt.keyword() == keyword);
-    let at = existing.or_else(|| all.iter().position(|stmt| insert_before(stmt.keyword())));
+    let statements = source_statements(text);
+    let existing = statements.iter().position(|stmt| stmt.keyword() == keyword);
+    let index =
+        existing.or_else(|| statements.iter().position(|stmt| insert_before(stmt.keyword())));
     let mut out = String::with_capacity(text.len() + 96);
-    let lines = |out: &mut String| {
-        for line in new {
+    let write_replacements = |out: &mut String| {
+        for line in replacements {
             out.push_str(line);
             out.push('\n');
         }
     };
-    for (number, stmt) in all.iter().enumerate() {
-        if Some(number) == at {
-            lines(&mut out);
+    for (position, stmt) in statements.iter().enumerate() {
+        if Some(position) == index {
+            write_replacements(&mut out);
         }
         if stmt.keyword() != keyword {
             out.push_str(&text[stmt.bytes.clone()]);
@@ -205,20 +229,22 @@ fn replace_statements(
     if !out.is_empty() && !out.ends_with('\n') {
         out.push('\n');
     }
-    if at.is_none() {
-        lines(&mut out);
+    if index.is_none() {
+        write_replacements(&mut out);
     }
     out
 }
 
 fn nemesis_line(text: &str, faults: &str, end: Time) -> String {
     let existing = source_statements(text).into_iter().find(|stmt| stmt.keyword() == "nemesis");
-    let when = existing.and_then(|stmt| {
+    let existing_timing = existing.and_then(|stmt| {
         let comma = stmt.line.tokens.iter().find(|token| token.raw == ",")?;
         Some(&text[comma.end() as usize..stmt.bytes.end])
     });
-    match when {
-        Some(when) => format!("nemesis  {faults},{}", when.trim_end_matches('\n')),
+    match existing_timing {
+        Some(existing_timing) => {
+            format!("nemesis  {faults},{}", existing_timing.trim_end_matches('\n'))
+        }
         // Start after an eighth of the run (at most 1 s), and leave the last quarter for recovery.
         None => {
             let end_ms = end.0 / 1_000;
@@ -233,9 +259,9 @@ fn nemesis_line(text: &str, faults: &str, end: Time) -> String {
 /// Rewrites `join a.n5` as `join n5` and `load a: 9 keys` as `load 9 keys`. Drops expectations
 /// whose subject is not in `retained`.
 fn strip_cluster_qualifiers(text: &str, keyword: &str, retained: &[&str]) -> String {
-    let all = source_statements(text);
+    let statements = source_statements(text);
     let mut names: Vec<&str> = Vec::new();
-    for stmt in all.iter().filter(|stmt| stmt.keyword() == keyword) {
+    for stmt in statements.iter().filter(|stmt| stmt.keyword() == keyword) {
         if let [_, name, colon, ..] = &stmt.line.tokens[..]
             && colon.raw == ":"
         {
@@ -243,26 +269,28 @@ fn strip_cluster_qualifiers(text: &str, keyword: &str, retained: &[&str]) -> Str
         }
     }
     let mut changes: Vec<(Range<usize>, String)> = Vec::new();
-    for stmt in all.iter().filter(|stmt| stmt.keyword() != keyword) {
+    for stmt in statements.iter().filter(|stmt| stmt.keyword() != keyword) {
         let tokens = &stmt.line.tokens;
-        let plain = |token: &&Token<'_>| token.kind == TokenKind::Word;
-        let names_removed_cluster = |it: &Token<'_>| {
-            it.raw
+        let is_word = |token: &&Token<'_>| token.kind == TokenKind::Word;
+        let names_removed_cluster = |token: &Token<'_>| {
+            token
+                .raw
                 .split_once('(')
-                .is_some_and(|(_, of)| !retained.contains(&of.trim_end_matches(')')))
+                .is_some_and(|(_, subject)| !retained.contains(&subject.trim_end_matches(')')))
         };
-        if stmt.keyword() == "expect" && tokens.iter().filter(plain).any(names_removed_cluster) {
+        if stmt.keyword() == "expect" && tokens.iter().filter(is_word).any(names_removed_cluster) {
             changes.push((stmt.bytes.clone(), String::new()));
             continue;
         }
-        for (at, token) in tokens.iter().enumerate().filter(|(_, token)| plain(token)) {
-            let next = tokens.get(at + 1);
+        for (index, token) in tokens.iter().enumerate().filter(|(_, token)| is_word(token)) {
+            let next = tokens.get(index + 1);
             if names.contains(&token.raw) && next.is_some_and(|next| next.raw == ":") {
                 // Include the whitespace after the colon.
-                let end = tokens.get(at + 2).map_or(span(*token).end + 1, |it| it.start as usize);
+                let end =
+                    tokens.get(index + 2).map_or(span(*token).end + 1, |it| it.start as usize);
                 changes.push((token.start as usize..end, String::new()));
-            } else if let Some((head, rest)) = token.raw.split_once('.')
-                && names.contains(&head)
+            } else if let Some((qualifier, rest)) = token.raw.split_once('.')
+                && names.contains(&qualifier)
             {
                 changes.push((span(*token), String::from(rest)));
             }
@@ -275,7 +303,7 @@ fn strip_cluster_qualifiers(text: &str, keyword: &str, retained: &[&str]) -> Str
 mod tests {
     use super::*;
 
-    const TEXT: &str = "title T\nplace    a: ring, 10 nodes, 150 vnodes\nplace b: jump, 4 nodes\n\
+    const PLACEMENT_SCENARIO: &str = "title T\nplace    a: ring, 10 nodes, 150 vnodes\nplace b: jump, 4 nodes\n\
         load     9 keys \"k{n}\"\nat 1s join n5\nexpect moved(a) < 2\nexpect balance < 2\n";
 
     fn edit(text: &str, edit: &Edit<'_>) -> String {
@@ -288,55 +316,64 @@ mod tests {
         assert_eq!(edit(text, &Edit::Seed(9)), "title a\nseed     9\nend 1s\n");
         assert_eq!(edit("end 1s\n", &Edit::Seed(9)), "seed     9\nend 1s\n");
         assert_eq!(edit("", &Edit::Seed(9)), "seed     9\n");
-        let longer = |text| edit(text, &Edit::End(Time(2_500_000)));
-        assert_eq!(longer("end 1s\nexpect durable\n"), "end      2.5s\nexpect durable\n");
-        assert_eq!(longer("ring\nexpect durable\n"), "ring\nend      2.5s\nexpect durable\n");
+        let set_end = |text| edit(text, &Edit::End(Time(2_500_000)));
+        assert_eq!(set_end("end 1s\nexpect durable\n"), "end      2.5s\nexpect durable\n");
+        assert_eq!(set_end("ring\nexpect durable\n"), "ring\nend      2.5s\nexpect durable\n");
     }
 
     #[test]
     fn edits_option_in_place() {
-        assert_eq!(option(TEXT, "place", "vnodes"), Some(150));
-        assert_eq!(option("place b: jump, 4 nodes", "place", "vnodes"), None);
-        let text = edit(TEXT, &Edit::Option("place", "vnodes", 20));
+        assert_eq!(option_value(PLACEMENT_SCENARIO, "place", "vnodes"), Some(150));
+        assert_eq!(option_value("place b: jump, 4 nodes", "place", "vnodes"), None);
+        let text = edit(
+            PLACEMENT_SCENARIO,
+            &Edit::Option { keyword: "place", option: "vnodes", value: 20 },
+        );
         assert!(text.contains("place    a: ring, 10 nodes, 20 vnodes\nplace b: jump, 4 nodes\n"));
         // Continuation lines are edited; comments are not.
         let text = "place a: ring, 3 nodes, # 7 vnodes\n  5 vnodes\n";
-        let edited = edit(text, &Edit::Option("place", "vnodes", 20));
+        let edited = edit(text, &Edit::Option { keyword: "place", option: "vnodes", value: 20 });
         assert_eq!(edited, "place a: ring, 3 nodes, # 7 vnodes\n  20 vnodes\n");
     }
 
-    fn all(text: &str) -> String {
+    fn replace_clusters(text: &str) -> String {
         edit(
             text,
-            &Edit::Clusters(
-                "place",
-                ["x: jump, 7 nodes", "y: maglev, 7 nodes"].map(String::from).into(),
-            ),
+            &Edit::Clusters {
+                keyword: "place",
+                declarations: ["x: jump, 7 nodes", "y: maglev, 7 nodes"].map(String::from).into(),
+            },
         )
     }
 
     #[test]
     fn replaces_clusters() {
-        let text = all(TEXT);
+        let text = replace_clusters(PLACEMENT_SCENARIO);
         assert!(
             text.contains("title T\nplace    x: jump, 7 nodes\nplace    y: maglev, 7 nodes\nload")
         );
         assert!(!text.contains("a: ring") && !text.contains("moved(a)"));
-        let kept =
-            all("place x: ring\nplace a: ring\nexpect moved(x) < 2\nexpect moved(x) < moved(a)\n");
-        assert!(kept.ends_with("7 nodes\nexpect moved(x) < 2\n"), "{kept}");
+        let with_retained_cluster = replace_clusters(
+            "place x: ring\nplace a: ring\nexpect moved(x) < 2\nexpect moved(x) < moved(a)\n",
+        );
+        assert!(
+            with_retained_cluster.ends_with("7 nodes\nexpect moved(x) < 2\n"),
+            "{with_retained_cluster}"
+        );
         assert!(text.contains("expect balance < 2") && text.contains("load     9 keys"));
         let text = "place a: ring, 2 nodes\nload a: 9 keys \"a.{n}\"\nat 1s join a.n5 # a.n5\nat 2s caption \"a: a.n5\"\n";
-        let text = all(text);
+        let text = replace_clusters(text);
         assert!(
-            text.ends_with("load 9 keys \"a.{n}\"\nat 1s join n5 # a.n5\nat 2s caption \"a: a.n5\"\n"),
+            text.ends_with(
+                "load 9 keys \"a.{n}\"\nat 1s join n5 # a.n5\nat 2s caption \"a: a.n5\"\n"
+            ),
             "{text}"
         );
     }
 
     #[test]
     fn replaces_loads() {
-        let text = edit(TEXT, &Edit::LoadFile("a.csv", "1"));
+        let text = edit(PLACEMENT_SCENARIO, &Edit::LoadFile { file: "a.csv", column: "1" });
         assert!(text.contains("4 nodes\nload     file \"a.csv\" column \"1\"\nat 1s"));
         assert!(!text.contains("9 keys"));
         let text = edit("place a: jump, 2 nodes", &Edit::LoadKeys(&["x"]));
@@ -348,27 +385,28 @@ mod tests {
         );
     }
 
-    const GROUP: &str = "title a\nraft 3 nodes\nat 1s crash n1\nend 8s\n";
+    const RAFT_SCENARIO: &str = "title a\nraft 3 nodes\nat 1s crash n1\nend 8s\n";
 
     #[test]
     fn inserts_nemesis_before_timed_statements() {
-        let mixed = edit(GROUP, &Edit::Nemesis(Some("crash pause")));
-        let fresh = "nemesis  crash pause, every 300ms..1500ms, lasting 200ms..2s, from 1000ms, until 6000ms";
-        assert_eq!(mixed.lines().nth(2), Some(fresh));
-        assert_eq!(nemesis(&mixed).as_deref(), Some("crash pause"));
-        assert_eq!(edit(&mixed, &Edit::Nemesis(None)), GROUP);
+        let edited = edit(RAFT_SCENARIO, &Edit::Nemesis(Some("crash pause")));
+        let expected_line = "nemesis  crash pause, every 300ms..1500ms, lasting 200ms..2s, from 1000ms, until 6000ms";
+        assert_eq!(edited.lines().nth(2), Some(expected_line));
+        assert_eq!(nemesis_faults(&edited).as_deref(), Some("crash pause"));
+        assert_eq!(edit(&edited, &Edit::Nemesis(None)), RAFT_SCENARIO);
     }
 
     #[test]
     fn replacing_nemesis_keeps_timing() {
-        let two = "raft 3 nodes\nnemesis crash, every 1s, until 4s\nnemesis partition\nend 8s\n";
-        let mixed = edit(two, &Edit::Nemesis(Some("skew")));
-        assert_eq!(mixed, "raft 3 nodes\nnemesis  skew, every 1s, until 4s\nend 8s\n");
+        let two_nemeses =
+            "raft 3 nodes\nnemesis crash, every 1s, until 4s\nnemesis partition\nend 8s\n";
+        let edited = edit(two_nemeses, &Edit::Nemesis(Some("skew")));
+        assert_eq!(edited, "raft 3 nodes\nnemesis  skew, every 1s, until 4s\nend 8s\n");
     }
 
     #[test]
     fn nemesis_scales_with_run_length() {
-        let mixed = apply_edit("ring 2 nodes", &Edit::Nemesis(Some("partition")), Time(400_000));
-        assert!(mixed.ends_with("from 50ms, until 300ms\n"), "{mixed}");
+        let edited = apply_edit("ring 2 nodes", &Edit::Nemesis(Some("partition")), Time(400_000));
+        assert!(edited.ends_with("from 50ms, until 300ms\n"), "{edited}");
     }
 }

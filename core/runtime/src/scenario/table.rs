@@ -6,7 +6,7 @@ use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use shardlab_base::text::Diagnostic;
 use shardlab_base::text::KeywordDoc;
-use shardlab_base::text::quantity::{Unit, quantity};
+use shardlab_base::text::quantity::{Unit, parse_quantity};
 use shardlab_base::text::reader::{ParseResult, Reader};
 use shardlab_base::text::token::TokenKind;
 use shardlab_placement::column::{AccessPattern, Query, Table};
@@ -45,11 +45,11 @@ impl TableSpec {
     #[must_use]
     pub fn effective_groups(&self) -> Vec<Vec<usize>> {
         let mut groups = self.groups.clone();
-        let named = |column: &usize| groups.iter().any(|group| group.contains(column));
-        let rest: Vec<usize> =
-            (1..self.column_names.len()).filter(|column| !named(column)).collect();
-        if !rest.is_empty() || groups.is_empty() {
-            groups.push(rest);
+        let is_grouped = |column: &usize| groups.iter().any(|group| group.contains(column));
+        let ungrouped: Vec<usize> =
+            (1..self.column_names.len()).filter(|column| !is_grouped(column)).collect();
+        if !ungrouped.is_empty() || groups.is_empty() {
+            groups.push(ungrouped);
         }
         groups
     }
@@ -62,18 +62,20 @@ pub(super) fn parse_statement(
     let keyword = reader.word("`table`, `groups`, `query` or `scan`")?;
     let name = String::from(reader.word("a table name")?);
     if !reader.accept(":") {
-        return reader.fail(String::from("expected `:` after the name, as in `table users: id 8B, name 40B`"));
+        return reader.fail(String::from(
+            "expected `:` after the name, as in `table users: id 8B, name 40B`",
+        ));
     }
     if keyword == "table" {
         return parse_table(reader, scenario, name);
     }
-    let Some(at) = scenario.tables.iter().position(|table| table.name == name) else {
+    let Some(index) = scenario.tables.iter().position(|table| table.name == name) else {
         return reader.fail(format!("unknown table `{name}`; declare it before this line"));
     };
-    let spec = &mut scenario.tables[at];
+    let spec = &mut scenario.tables[index];
     match keyword {
         "groups" => parse_groups(reader, spec),
-        "query" => parse_query(reader, spec, AccessPattern::Row),
+        "query" => parse_query(reader, spec, AccessPattern::PointLookup),
         _ => parse_query(reader, spec, AccessPattern::Scan),
     }
 }
@@ -86,8 +88,8 @@ fn parse_table(
     if scenario.tables.len() == MAX_TABLES {
         return reader.fail(format!("too many tables (at most {MAX_TABLES})"));
     }
-    let known = scenario.tables.iter().any(|table| table.name == name);
-    if known || scenario.cluster_names().any(|cluster| cluster == name) {
+    let table_exists = scenario.tables.iter().any(|table| table.name == name);
+    if table_exists || scenario.cluster_names().any(|cluster| cluster == name) {
         return reader.fail(format!("name `{name}` is already defined"));
     }
     let table = Table {
@@ -108,10 +110,13 @@ fn parse_table(
             reader.next_token();
             reader.accept("of");
             spec.table.page_bytes = reader.bytes("a page size", MAX_PAGE_BYTES)?.max(1);
-        } else if quantity(reader.peek_text()).is_some_and(|number| number.unit == Unit::Plain) {
+        } else if parse_quantity(reader.peek_text())
+            .is_some_and(|number| number.unit == Unit::Unitless)
+        {
             spec.table.rows = reader.count("a number of rows", 0, MAX_ROWS)?;
             if !reader.accept("rows") && !reader.accept("row") {
-                return reader.fail(String::from("expected `rows` after the count, as in `100000 rows`"));
+                return reader
+                    .fail(String::from("expected `rows` after the count, as in `100000 rows`"));
             }
         } else {
             let name = reader.word("a column name and size, such as `name 40B`")?;
@@ -139,17 +144,18 @@ fn parse_columns(reader: &mut Reader<'_, '_>, spec: &TableSpec) -> ParseResult<V
     let mut columns = Vec::new();
     while let Some(token) = reader.peek().filter(|token| token.kind == TokenKind::Word) {
         reader.next_token();
-        let Some(at) = spec.column_names.iter().position(|name| name == token.raw) else {
-            let some: Vec<&str> = spec.column_names.iter().take(12).map(String::as_str).collect();
+        let Some(index) = spec.column_names.iter().position(|name| name == token.raw) else {
+            let examples: Vec<&str> =
+                spec.column_names.iter().take(12).map(String::as_str).collect();
             return reader.fail(format!(
                 "table `{}` has no column `{}`; expected one of: {}",
                 spec.name,
                 token.raw,
-                some.join(", ")
+                examples.join(", ")
             ));
         };
-        if !columns.contains(&at) {
-            columns.push(at);
+        if !columns.contains(&index) {
+            columns.push(index);
         }
     }
     if columns.is_empty() {
@@ -165,7 +171,8 @@ fn parse_groups(reader: &mut Reader<'_, '_>, spec: &mut TableSpec) -> ParseResul
         let mut group = parse_columns(reader, spec)?;
         // Every group implicitly contains the key.
         group.retain(|column| *column > 0);
-        if let Some(duplicate) = group.iter().find(|at| groups.iter().any(|g| g.contains(at))) {
+        if let Some(duplicate) = group.iter().find(|index| groups.iter().any(|g| g.contains(index)))
+        {
             let name = &spec.column_names[*duplicate];
             return reader.fail(format!("column `{name}` is in two groups"));
         }
@@ -196,13 +203,13 @@ fn parse_query(
 /// Warns if query shares do not sum to 100 %.
 pub(super) fn check(scenario: &Scenario, diagnostics: &mut Vec<Diagnostic>) {
     for spec in &scenario.tables {
-        let sum: u64 = spec.queries.iter().map(|query| u64::from(query.share)).sum();
-        if sum != 1_000_000 && !spec.queries.is_empty() {
+        let total_ppm: u64 = spec.queries.iter().map(|query| u64::from(query.share)).sum();
+        if total_ppm != 1_000_000 && !spec.queries.is_empty() {
             let message = format!(
                 "query percentages of table `{}` sum to {}.{:02}%; they are normalized to 100%",
                 spec.name,
-                sum / 10_000,
-                sum / 100 % 100
+                total_ppm / 10_000,
+                total_ppm / 100 % 100
             );
             diagnostics.push(Diagnostic {
                 line: 1,

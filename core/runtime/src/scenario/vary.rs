@@ -7,9 +7,9 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::text::Diagnostic;
-use shardlab_base::text::quantity::quantity;
+use shardlab_base::text::quantity::parse_quantity;
 use shardlab_base::text::reader::{ParseResult, Reader};
-use shardlab_base::text::token::{Line, Token, TokenKind, lines};
+use shardlab_base::text::token::{Line, Token, TokenKind, tokenize};
 
 pub const MAX_VALUES: usize = 24;
 
@@ -22,22 +22,24 @@ pub struct VarySpec {
     pub line: u32,
 }
 
-fn is_amount(token: &Token<'_>) -> bool {
-    token.raw.starts_with(|letter: char| letter.is_ascii_digit())
+fn is_quantity(token: &Token<'_>) -> bool {
+    token.raw.starts_with(|character: char| character.is_ascii_digit())
 }
 
 /// A range doubles from its first value to its last: `1..8` is 1 2 4 8.
 fn expand_range(word: &str) -> Vec<String> {
-    let parts = || {
+    let parse_range = || {
         let (low, high) = word.split_once("..")?;
-        let (from, to) = (quantity(low)?, quantity(high)?);
-        let digits = |word: &str| word.find(|letter: char| !letter.is_ascii_digit());
-        let (number, unit) = low.split_at(digits(low).unwrap_or(low.len()));
+        let (from, to) = (parse_quantity(low)?, parse_quantity(high)?);
+        let first_non_digit = |word: &str| word.find(|character: char| !character.is_ascii_digit());
+        let (number, unit) = low.split_at(first_non_digit(low).unwrap_or(low.len()));
         let number = number.parse::<u64>().ok().filter(|number| *number > 0)?;
         (from.unit == to.unit && from.millionths < to.millionths)
             .then_some((from, to, number, unit))
     };
-    let Some((from, to, number, unit)) = parts() else { return Vec::from([String::from(word)]) };
+    let Some((from, to, number, unit)) = parse_range() else {
+        return Vec::from([String::from(word)]);
+    };
     let mut values = Vec::new();
     let mut factor = 1_i64;
     while values.len() <= MAX_VALUES && from.millionths.saturating_mul(factor) < to.millionths {
@@ -81,21 +83,23 @@ fn value_spans(lines: &[Line<'_>], parameter: &str) -> Vec<(u32, u32)> {
             continue;
         }
         if parameter == "rate" {
-            let rate = tokens.iter().find(|token| is_amount(token) && token.raw.ends_with("/s"));
-            let traffic = tokens.iter().any(|token| token.raw == "traffic");
-            spans.extend(rate.filter(|_| traffic).map(|token| (token.start, token.end())));
+            let rate = tokens.iter().find(|token| is_quantity(token) && token.raw.ends_with("/s"));
+            let is_traffic = tokens.iter().any(|token| token.raw == "traffic");
+            spans.extend(rate.filter(|_| is_traffic).map(|token| (token.start, token.end())));
             continue;
         }
-        for (at, token) in tokens.iter().enumerate() {
+        for (index, token) in tokens.iter().enumerate() {
             if token.raw != parameter || token.kind != TokenKind::Word {
                 continue;
             }
-            let next = tokens.get(at + 1).filter(|next| next.kind != TokenKind::Punct);
-            let before = at.checked_sub(1).map(|at| &tokens[at]).filter(|before| is_amount(before));
+            let next = tokens.get(index + 1).filter(|next| next.kind != TokenKind::Punct);
+            let before =
+                index.checked_sub(1).map(|at| &tokens[at]).filter(|before| is_quantity(before));
             // In `write 200us sync 2ms`, the quantity before `sync` belongs to `write`.
-            let taken =
-                at > 2 && tokens[at - 2].kind == TokenKind::Word && next.is_some_and(is_amount);
-            let value = if taken { next } else { before.or(next) };
+            let value_follows = index > 2
+                && tokens[index - 2].kind == TokenKind::Word
+                && next.is_some_and(is_quantity);
+            let value = if value_follows { next } else { before.or(next) };
             spans.extend(value.map(|value| (value.start, value.end())));
         }
     }
@@ -123,30 +127,30 @@ pub(super) fn check(scenario: &Scenario, lines: &[Line<'_>], diagnostics: &mut V
 pub fn variants(labs: Registry, text: &str) -> Vec<(String, String)> {
     let (scenario, _) = super::parse(labs, text);
     let Some(vary) = scenario.vary else { return Vec::new() };
-    let lines = lines(text);
+    let lines = tokenize(text);
     let spans = value_spans(&lines, &vary.parameter);
     if spans.is_empty() {
         return Vec::new();
     }
     // Variants omit the `vary` line.
     let vary_line = lines.iter().position(|line| line.number == vary.line);
-    let vary_line = vary_line.map_or((0, 0), |at| {
-        let next = lines.get(at + 1).map_or(text.len(), |next| next.start as usize);
-        (lines[at].start as usize, next)
+    let vary_span = vary_line.map_or((0, 0), |index| {
+        let next = lines.get(index + 1).map_or(text.len(), |next| next.start as usize);
+        (lines[index].start as usize, next)
     });
     let substitute = |value: String| {
         let mut output = String::with_capacity(text.len());
-        let mut at = 0;
+        let mut copied_until = 0;
         let mut edits: Vec<(usize, usize, &str)> =
             spans.iter().map(|(from, to)| (*from as usize, *to as usize, value.as_str())).collect();
-        edits.push((vary_line.0, vary_line.1, ""));
+        edits.push((vary_span.0, vary_span.1, ""));
         edits.sort();
-        for (from, to, new) in edits {
-            output.push_str(text.get(at..from).unwrap_or_default());
-            output.push_str(new);
-            at = to.max(at);
+        for (from, to, replacement) in edits {
+            output.push_str(text.get(copied_until..from).unwrap_or_default());
+            output.push_str(replacement);
+            copied_until = to.max(copied_until);
         }
-        output.push_str(text.get(at..).unwrap_or_default());
+        output.push_str(text.get(copied_until..).unwrap_or_default());
         (value, output)
     };
     vary.values.into_iter().map(substitute).collect()

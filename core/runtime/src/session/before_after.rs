@@ -1,8 +1,8 @@
 //! Compares operation statistics before and after a point in time.
 
 use super::Session;
-use super::fact::{BeforeAfterView, PeriodStats};
 use super::time_series::percentiles;
+use super::view_model::{BeforeAfterView, PeriodStats};
 use crate::metric::Histogram;
 use alloc::string::ToString;
 use alloc::vec::Vec;
@@ -29,12 +29,13 @@ impl Session {
     #[must_use]
     pub fn before_after(&self, from: Time, split: Time) -> Vec<BeforeAfterView> {
         let names = self.script.scenario.cluster_names();
-        let clusters =
-            names.zip(&self.time_series.clusters).filter(|(_, it)| !it.completed.is_empty());
-        let to_view = |(name, it): (&str, &super::time_series::ClusterLatency)| {
-            let (before, after) = it
+        let clusters = names
+            .zip(&self.time_series.clusters)
+            .filter(|(_, cluster)| !cluster.completed.is_empty());
+        let to_view = |(name, cluster): (&str, &super::time_series::ClusterLatency)| {
+            let (before, after) = cluster
                 .completed
-                .split_at(it.completed.partition_point(|completed| completed.0 < split));
+                .split_at(cluster.completed.partition_point(|completed| completed.0 < split));
             BeforeAfterView {
                 name: name.to_string(),
                 before: period_stats(

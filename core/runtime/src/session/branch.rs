@@ -76,8 +76,9 @@ impl TraceDiff {
             self.other.compute(max_events);
         }
         let other = &self.other;
-        let halts = |it: &Session| {
-            it.timeline.is_at_halt(&it.script) && it.event_count() <= self.common_prefix
+        let halts = |candidate: &Session| {
+            candidate.timeline.is_at_halt(&candidate.script)
+                && candidate.event_count() <= self.common_prefix
         };
         if halts(session) || halts(other) {
             return TraceDiffStatus::Halted(self.common_prefix);
@@ -92,13 +93,13 @@ impl TraceDiff {
                 (None, _) if !session.is_complete() => break,
                 (_, None) if !other.is_complete() => break,
                 (None, None) => return TraceDiffStatus::Identical,
-                (one, two) if one == two => self.common_prefix += 1,
+                (our_digest, their_digest) if our_digest == their_digest => self.common_prefix += 1,
                 _ => {
                     let (ours, theirs) = (session.event(seq), other.event(seq));
                     return TraceDiffStatus::Diverged(Box::new(TraceDivergence {
                         seq,
-                        here: ours,
-                        there: theirs,
+                        ours: ours,
+                        theirs: theirs,
                     }));
                 }
             }

@@ -12,7 +12,7 @@ use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_base::hash::position;
+use shardlab_base::hash::ring_position;
 use shardlab_base::{BudgetRef, NodeId, Role};
 use shardlab_placement::failure_domain;
 use shardlab_placement::job::PlacementInput;
@@ -55,14 +55,15 @@ pub(super) fn execute_initial_statements(run: &mut Run, script: &Script, out: Ev
 }
 
 /// The node's weight in hundredths, as set by untimed `weight` statements.
-pub(super) fn initial_weight(scenario: &Scenario, cluster: usize, short: &str) -> u32 {
-    let full = full_name(scenario, cluster, short);
+pub(super) fn initial_weight(scenario: &Scenario, cluster: usize, short_name: &str) -> u32 {
+    let qualified_name = full_name(scenario, cluster, short_name);
     let mut weight = 100;
     for statement in &scenario.statements {
-        if let (When::Start, Command::Weight(names, given)) = (&statement.when, &statement.command)
-            && names.iter().any(|name| name == short || *name == full)
+        if let (When::Start, Command::Weight { nodes: names, weight: new_weight }) =
+            (&statement.when, &statement.command)
+            && names.iter().any(|name| name == short_name || *name == qualified_name)
         {
-            weight = *given;
+            weight = *new_weight;
         }
     }
     weight
@@ -70,9 +71,9 @@ pub(super) fn initial_weight(scenario: &Scenario, cluster: usize, short: &str) -
 
 /// Adds a node to the world. The node must already be in the node table.
 fn add_node(run: &mut Run, scenario: &Scenario, node: NodeId, config: Config) {
-    let name = run.nodes.get(node).map_or(0, |actor| {
-        let cluster_name = scenario.cluster_names().nth(actor.cluster).unwrap_or("");
-        position(&format!("{cluster_name}/{}", actor.short_name))
+    let name_hash = run.nodes.get(node).map_or(0, |entry| {
+        let cluster_name = scenario.cluster_names().nth(entry.cluster).unwrap_or("");
+        ring_position(&format!("{cluster_name}/{}", entry.short_name))
     });
     let mut profile = DiskProfile::default();
     for statement in &scenario.statements {
@@ -83,24 +84,24 @@ fn add_node(run: &mut Run, scenario: &Scenario, node: NodeId, config: Config) {
             apply_disk_change(&mut profile, change);
         }
     }
-    let added = run.world.add(name, config, profile);
+    let added = run.world.add(name_hash, config, profile);
     assert!(added == node, "the world and the node table must assign the same node ID");
     run.apply_clock_overrides(node);
-    let worker = run.nodes.data_nodes().any(|other| other == node);
+    let is_data_node = run.nodes.data_nodes().any(|other| other == node);
     for statement in &scenario.statements {
         if let (When::Start, Command::Node(names, change)) = (&statement.when, &statement.command)
-            && (names.is_empty() && worker
+            && (names.is_empty() && is_data_node
                 || names.iter().any(|name| run.nodes.resolve(name).contains(&node)))
         {
-            run.world.preset_work(node, *change);
+            run.world.preset_costs(node, *change);
         }
     }
 }
 
 pub(super) fn apply_disk_change(profile: &mut DiskProfile, change: &DiskChange) {
-    profile.write = change.write.unwrap_or(profile.write);
-    profile.sync = change.sync.unwrap_or(profile.sync);
-    profile.depth = change.depth.unwrap_or(profile.depth);
+    profile.access_latency = change.write.unwrap_or(profile.access_latency);
+    profile.sync_latency = change.sync.unwrap_or(profile.sync_latency);
+    profile.sync_depth = change.depth.unwrap_or(profile.sync_depth);
     profile.group_commit = change.group_commit.unwrap_or(profile.group_commit);
     profile.bandwidth = change.bandwidth.unwrap_or(profile.bandwidth);
     profile.durability_lag = change.durability_lag.unwrap_or(profile.durability_lag);
@@ -140,34 +141,34 @@ impl BuildContext for ClusterBuilder<'_> {
         &self.script.scenario.bugs
     }
 
-    fn watch(&self) -> BudgetRef {
+    fn budget(&self) -> BudgetRef {
         self.script.budget
     }
 
-    fn find(&self, short: &str) -> Option<NodeId> {
-        self.run.nodes.find(self.cluster, short)
+    fn find(&self, short_name: &str) -> Option<NodeId> {
+        self.run.nodes.find(self.cluster, short_name)
     }
 
     fn nodes_with_role(&self, role: Role) -> Vec<NodeId> {
         let all = (0..).zip(self.run.nodes.all());
-        let matching = all.filter(|(_, actor)| actor.cluster == self.cluster && actor.role == role);
+        let matching = all.filter(|(_, entry)| entry.cluster == self.cluster && entry.role == role);
         matching.map(|(number, _)| NodeId(number)).collect()
     }
 
-    fn location(&self, short: &str, name: &str) -> failure_domain::FailureDomain {
-        key_source::node_location(&self.script.scenario, short, name)
+    fn location(&self, short_name: &str, name: &str) -> failure_domain::FailureDomain {
+        key_source::node_location(&self.script.scenario, short_name, name)
     }
 
     fn short_name(&self, node: NodeId) -> String {
         self.run.nodes.get(node).map_or_else(String::new, |it| String::from(&*it.short_name))
     }
 
-    fn full_name(&self, short: &str) -> String {
-        full_name(&self.script.scenario, self.cluster, short)
+    fn full_name(&self, short_name: &str) -> String {
+        full_name(&self.script.scenario, self.cluster, short_name)
     }
 
-    fn weight(&self, short: &str) -> u32 {
-        initial_weight(&self.script.scenario, self.cluster, short)
+    fn weight(&self, short_name: &str) -> u32 {
+        initial_weight(&self.script.scenario, self.cluster, short_name)
     }
 
     fn key_set(&self) -> KeySet {
@@ -176,13 +177,13 @@ impl BuildContext for ClusterBuilder<'_> {
 
     fn items(&mut self, limit: usize) -> Vec<Item> {
         let loads = key_source::loads_of(&self.script.scenario, &self.spec.name).into_iter();
-        let each = loads.flat_map(|load| {
+        let all_items = loads.flat_map(|load| {
             (0..).zip(key_source::keys(load, &self.script.files)).map(|(number, key)| {
                 let value = Value::Filler { stamp: number, bytes: load.value_bytes };
                 Item::preloaded(&String::from_utf8_lossy(&key), value)
             })
         });
-        let items: Vec<Item> = each.take(limit).collect();
+        let items: Vec<Item> = all_items.take(limit).collect();
         self.run.loaded_keys =
             items.iter().take(MAX_INTERNED_KEYS).map(|item| item.key.clone()).collect();
         items
@@ -192,10 +193,10 @@ impl BuildContext for ClusterBuilder<'_> {
         self.script.key_cache.placement_input(&self.script.scenario, self.cluster)
     }
 
-    fn register_node(&mut self, short: &str, role: Role) -> NodeId {
-        let node = self.run.nodes.add(self.cluster, short, role);
+    fn register_node(&mut self, short_name: &str, role: Role) -> NodeId {
+        let node = self.run.nodes.add(self.cluster, short_name, role);
         let nodes = &self.run.nodes;
-        self.run.world.admit(node, |name| nodes.resolves_to(name, node));
+        self.run.world.apply_faults_to_new_node(node, |name| nodes.resolves_to(name, node));
         node
     }
 

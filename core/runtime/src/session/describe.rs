@@ -1,6 +1,6 @@
 //! Formats trace events for display.
 
-use super::fact::{EventCategory, EventView, TimelineLane};
+use super::view_model::{EventCategory, EventView, TimelineLane};
 use crate::client::display;
 use crate::lab::{Process, ScriptEvent, TraceEvent};
 use alloc::format;
@@ -19,7 +19,7 @@ use shardlab_sim::{
 #[must_use]
 pub fn trigger(event: &Event<Process>) -> Option<(&'static str, NodeId)> {
     match &event.kind {
-        SimEventKind::Traced(note) => note.trigger(event.node),
+        SimEventKind::Traced(traced) => traced.trigger(event.node),
         SimEventKind::Fault(Fault::Crashed) => Some(("crashed", event.node)),
         SimEventKind::Fault(Fault::Halted) => Some(("halted", event.node)),
         SimEventKind::Fault(Fault::Started) => Some(("started", event.node)),
@@ -52,7 +52,7 @@ pub fn event_view(event: &Event<Process>, nodes: &NodeTable) -> EventView {
 
 fn category(event: &Event<Process>) -> EventCategory {
     match &event.kind {
-        SimEventKind::Sent { message, .. } => EventCategory::Sent(message.form()),
+        SimEventKind::Sent { message, .. } => EventCategory::Sent(message.class()),
         SimEventKind::Delivered { .. } => EventCategory::Delivered,
         SimEventKind::Lost { .. } => EventCategory::Lost,
         SimEventKind::TimerFired(_) => EventCategory::TimerFired,
@@ -99,10 +99,10 @@ fn describe_event(
             (TimelineLane::Operation, "requested", request.text())
         }
         SimEventKind::Replied { reply, .. } => {
-            (TimelineLane::Network, "replied", display::reply(reply))
+            (TimelineLane::Network, "replied", display::format_reply(reply))
         }
-        SimEventKind::Traced(note) => {
-            let description = note.describe(nodes);
+        SimEventKind::Traced(traced) => {
+            let description = traced.describe(nodes);
             (description.lane, description.kind, description.text)
         }
         SimEventKind::Fault(fault) => {
@@ -113,12 +113,13 @@ fn describe_event(
 
 /// Formats one side of a partition or link rule. `declared_names` includes nodes that have not
 /// joined yet.
-fn format_side(side: &NodeSelector, given: &[String], nodes: &NodeTable) -> String {
+fn format_side(side: &NodeSelector, declared_names: &[String], nodes: &NodeTable) -> String {
     const MAX_NAMES: usize = 4;
-    let NodeSelector::Only(some) = side else { return String::from("all other nodes") };
-    let not_yet_joined = given.iter().filter(|name| nodes.resolve(name).is_empty()).cloned();
+    let NodeSelector::Only(selected) = side else { return String::from("all other nodes") };
+    let not_yet_joined =
+        declared_names.iter().filter(|name| nodes.resolve(name).is_empty()).cloned();
     let names: Vec<String> =
-        some.iter().map(|node| nodes.name(*node)).chain(not_yet_joined).collect();
+        selected.iter().map(|node| nodes.name(*node)).chain(not_yet_joined).collect();
     if names.len() > MAX_NAMES { format!("{} nodes", names.len()) } else { names.join(" ") }
 }
 
@@ -127,8 +128,7 @@ pub fn format_link_rule(
     (rule, (from, to)): (&LinkRule, SideNames<'_>),
     nodes: &NodeTable,
 ) -> String {
-    let is_all =
-        |side: &NodeSelector| matches!(side, NodeSelector::AllExcept(none) if none.is_empty());
+    let is_all = |side: &NodeSelector| matches!(side, NodeSelector::AllExcept(excluded) if excluded.is_empty());
     let links = if is_all(&rule.from) && is_all(&rule.to) {
         String::from("all links")
     } else {
@@ -136,29 +136,31 @@ pub fn format_link_rule(
     };
     let share = |millionths: u32, label: &str| match millionths {
         0 => format!("no {label}"),
-        millionths => format!("{} {label}", Number::share(millionths.into()).format()),
+        millionths => format!("{} {label}", Number::fraction(millionths.into()).format()),
     };
     let change = &rule.change;
     let latency = change.latency.map(|latency| match latency {
         DelayDistribution::Constant(span) => format!("latency {span}"),
-        DelayDistribution::Uniform(low, high) => format!("latency {low} to {high}"),
+        DelayDistribution::Uniform { low, high } => format!("latency {low} to {high}"),
         DelayDistribution::Normal { mean, .. } => format!("mean latency {mean}"),
-        DelayDistribution::Longtail { median, p99 } => format!("median latency {median}, p99 {p99}"),
+        DelayDistribution::LogNormal { median, p99 } => {
+            format!("median latency {median}, p99 {p99}")
+        }
     });
     let bandwidth = change.bandwidth.map(|rate| match rate {
         0 => String::from("unlimited bandwidth"),
         rate => format!("{}/s", Number::bytes(rate).format()),
     });
-    let slow = change.slowdown.map(|hundredths| match hundredths {
+    let slow = change.slowdown_percent.map(|hundredths| match hundredths {
         100 => String::from("normal speed"),
         slow => format!("{}× slowdown", Number::ratio(i64::from(slow) * 10_000).format()),
     });
     let parts = [
         latency,
         bandwidth,
-        change.loss.map(|loss| share(loss, "loss")),
-        change.duplicate.map(|twice| share(twice, "duplication")),
-        change.reorder.map(|apart| share(apart, "reordering")),
+        change.loss_ppm.map(|loss| share(loss, "loss")),
+        change.duplicate_ppm.map(|probability| share(probability, "duplication")),
+        change.reorder_ppm.map(|probability| share(probability, "reordering")),
         slow,
     ];
     let parts: Vec<String> = parts.into_iter().flatten().collect();
@@ -182,11 +184,11 @@ pub fn format_partition(
 
 /// Formats a clock drift, using ppm below 1%.
 fn format_drift(drift: i32) -> String {
-    let (size, direction) = (drift.unsigned_abs(), if drift < 0 { "slow" } else { "fast" });
-    match size {
+    let (ppm, direction) = (drift.unsigned_abs(), if drift < 0 { "slow" } else { "fast" });
+    match ppm {
         0 => String::from("clock stops drifting"),
-        1..10_000 => format!("clock runs {size} ppm {direction}"),
-        _ => format!("clock runs {} {direction}", Number::share(size.into()).format()),
+        1..10_000 => format!("clock runs {ppm} ppm {direction}"),
+        _ => format!("clock runs {} {direction}", Number::fraction(ppm.into()).format()),
     }
 }
 
@@ -198,21 +200,21 @@ fn fault_kind(fault: Fault) -> &'static str {
         Fault::Resumed => "resumed",
         Fault::Wiped => "wiped",
         Fault::Corrupted => "corrupted",
-        Fault::TearArmed => "torn-write-armed",
-        Fault::Torn { .. } => "torn",
+        Fault::TornWritesEnabled => "torn-write-armed",
+        Fault::WritesTorn { .. } => "torn",
         Fault::WriteFailed(_) => "write-failed",
         Fault::Halted => "halted",
-        Fault::Unsynced { .. } => "unsynced",
+        Fault::UnsyncedWritesLost { .. } => "unsynced",
         Fault::ClockSkewed { .. } => "skewed",
-        Fault::ClockRate { .. } => "drifting",
+        Fault::ClockDrift { .. } => "drifting",
         Fault::Partitioned { .. } => "partitioned",
         Fault::Healed => "healed",
-        Fault::Network { .. } => "network",
-        Fault::Disk { .. } => "disk",
+        Fault::LinkRuleAdded { .. } => "network",
+        Fault::DiskChanged { .. } => "disk",
         Fault::Delayed { .. } => "delayed",
         Fault::Duplicated => "duplicated",
         Fault::Mutated => "edited",
-        Fault::NodeCost { .. } => "node-cost",
+        Fault::NodeCostChanged { .. } => "node-cost",
     }
 }
 
@@ -225,43 +227,43 @@ fn format_fault(fault: Fault) -> String {
         Fault::Resumed => "resumes",
         Fault::Wiped => "disk is wiped",
         Fault::Corrupted => "disk has a corrupted record",
-        Fault::TearArmed => "may keep, lose or tear any in-flight write at its next crash",
-        Fault::Torn { lost, kept, torn } => {
+        Fault::TornWritesEnabled => "may keep, lose or tear any in-flight write at its next crash",
+        Fault::WritesTorn { lost, applied, torn } => {
             let count = |count: u32, label: &str| (count > 0).then(|| format!("{count} {label}"));
-            let parts = [count(lost, "lost"), count(kept, "intact"), count(torn, "torn")];
+            let parts = [count(lost, "lost"), count(applied, "intact"), count(torn, "torn")];
             let parts: Vec<String> = parts.into_iter().flatten().collect();
             return format!("crashed with writes in flight: {}", parts.join(", "));
         }
         Fault::WriteFailed(WriteError::Full) => "write failed: disk full",
         Fault::WriteFailed(WriteError::Failed) => "write failed: I/O error",
         Fault::Halted => "halts because its disk state is unknown",
-        Fault::Unsynced { writes } => {
+        Fault::UnsyncedWritesLost { writes } => {
             return format!("lost {writes} writes that its disk had reported as durable");
         }
-        Fault::ClockSkewed { by } => {
-            let sign = if by < 0 { "-" } else { "" };
-            return format!("wall clock jumps by {sign}{}", Duration(by.unsigned_abs()));
+        Fault::ClockSkewed { offset_micros } => {
+            let sign = if offset_micros < 0 { "-" } else { "" };
+            return format!("wall clock jumps by {sign}{}", Duration(offset_micros.unsigned_abs()));
         }
-        Fault::ClockRate { drift } => return format_drift(drift),
+        Fault::ClockDrift { drift_ppm } => return format_drift(drift_ppm),
         Fault::Partitioned { .. } => "network partitioned",
         Fault::Healed => "network healed",
-        Fault::Network { .. } => "link settings changed",
-        Fault::Disk { before, after } if after.0 > before.0 => {
+        Fault::LinkRuleAdded { .. } => "link settings changed",
+        Fault::DiskChanged { before, after } if after.0 > before.0 => {
             "disk becomes slower or less reliable"
         }
-        Fault::Disk { before, after } if after.0 < before.0 => {
+        Fault::DiskChanged { before, after } if after.0 < before.0 => {
             "disk becomes faster or more reliable"
         }
-        Fault::Disk { .. } => "disk settings changed",
-        Fault::Delayed { by } => {
-            return format!("has an incoming message delayed by {}", Duration(by));
+        Fault::DiskChanged { .. } => "disk settings changed",
+        Fault::Delayed { delay_micros } => {
+            return format!("has an incoming message delayed by {}", Duration(delay_micros));
         }
         Fault::Duplicated => "has an incoming message duplicated",
         Fault::Mutated => {
             "has an incoming message tampered with; the run is now outside the fault model"
         }
-        Fault::NodeCost { before, after } if after.0 > before.0 => "slows down",
-        Fault::NodeCost { before, after } if after.0 < before.0 => "speeds up",
-        Fault::NodeCost { .. } => "processing costs changed",
+        Fault::NodeCostChanged { before, after } if after.0 > before.0 => "slows down",
+        Fault::NodeCostChanged { before, after } if after.0 < before.0 => "speeds up",
+        Fault::NodeCostChanged { .. } => "processing costs changed",
     })
 }

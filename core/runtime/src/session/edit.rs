@@ -31,13 +31,13 @@ impl Session {
     /// The fault list of the scenario's nemesis, if any.
     #[must_use]
     pub fn nemesis(&self) -> Option<String> {
-        rewrite::nemesis(&self.text)
+        rewrite::nemesis_faults(&self.text)
     }
 
     /// The numeric value of `option` in the first `keyword` statement that sets it.
     #[must_use]
     pub fn option(&self, keyword: &str, option: &str) -> Option<u32> {
-        rewrite::option(&self.text, keyword, option)
+        rewrite::option_value(&self.text, keyword, option)
     }
 
     /// The column that the scenario loads from `file`.
@@ -77,12 +77,13 @@ impl Session {
         }
         let line = format!("{:<8} {statement}\n", format!("at {now}"));
         // Keep trailing expectations at the end of the source.
-        let at =
+        let offset =
             self.script.scenario.expectations.first().map_or(text.len(), |e| e.span.0 as usize);
-        let at = if text.is_char_boundary(at) { at } else { text.len() };
-        let last = self.script.scenario.expectations.iter().all(|e| e.span.0 as usize >= at)
-            && self.script.scenario.statements.iter().all(|s| (s.span.0 as usize) < at);
-        text.insert_str(if last { at } else { text.len() }, &line);
+        let offset = if text.is_char_boundary(offset) { offset } else { text.len() };
+        let expectations_are_last =
+            self.script.scenario.expectations.iter().all(|e| e.span.0 as usize >= offset)
+                && self.script.scenario.statements.iter().all(|s| (s.span.0 as usize) < offset);
+        text.insert_str(if expectations_are_last { offset } else { text.len() }, &line);
         let has_machines = self.script.scenario.stores().any(|spec| spec.kind.lab().has_machines);
         if has_machines && now >= self.end() {
             text = apply_edit(&text, &Edit::End(now + RUN_EXTENSION), now);

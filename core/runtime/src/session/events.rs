@@ -53,7 +53,7 @@ impl Session {
             let SimEventKind::Sent { message, .. } = &trace.get(event.cause)?.kind else {
                 return None;
             };
-            Some((from, event.node, message.form()))
+            Some((from, event.node, message.class()))
         };
         (from..from.saturating_add(count)).filter_map(arrival).collect()
     }
@@ -99,16 +99,16 @@ impl Session {
         &self,
         explainer: impl FnOnce(TraceView<'_>) -> Vec<ExplanationStep>,
     ) -> Vec<EventView> {
-        let history =
+        let trace_view =
             TraceView { trace: self.timeline.trace(), nodes: &self.timeline.frontier().nodes };
         let to_view = |step: ExplanationStep| {
-            let event = history.trace.get(step.seq)?;
+            let event = trace_view.trace.get(step.seq)?;
             Some(EventView {
                 text: isolate_rtl(step.text),
-                ..describe::event_view(event, history.nodes)
+                ..describe::event_view(event, trace_view.nodes)
             })
         };
-        explainer(history).into_iter().filter_map(to_view).collect()
+        explainer(trace_view).into_iter().filter_map(to_view).collect()
     }
 
     /// The lab's explanation of a response, such as the write that a stale read missed. Empty if
@@ -119,7 +119,7 @@ impl Session {
         let entry = client.and_then(|node| self.timeline.frontier().nodes.get(node));
         let spec = entry.and_then(|entry| self.script.scenario.cluster(entry.cluster));
         spec.map_or_else(Vec::new, |spec| {
-            self.explain(|history| spec.kind.explain_event(history, seq))
+            self.explain(|trace_view| spec.kind.explain_event(trace_view, seq))
         })
     }
 
@@ -143,8 +143,8 @@ impl Session {
 
     /// Whether `mutation` applies to the in-flight message sent by event `send_seq`.
     #[must_use]
-    pub fn can_mutate(&self, sent: u32, mutation: &MessageMutation) -> bool {
-        let flight = self.view.world.in_flight().find(|(flight, _)| flight.sent == sent);
+    pub fn can_mutate(&self, send_seq: u32, mutation: &MessageMutation) -> bool {
+        let flight = self.view.world.in_flight().find(|(flight, _)| flight.send_seq == send_seq);
         flight.is_some_and(|(_, message)| message.mutated(mutation).is_some())
     }
 

@@ -13,7 +13,7 @@ use crate::lab::{
     AdminCommand, BuildContext, ClientOperation, JoiningNode, ScriptEvent, TopologyChange,
     TraceEvent,
 };
-use crate::scenario::check::{leader_of, referenced_names};
+use crate::scenario::check::{leader_qualifier, referenced_names};
 use crate::scenario::replica_groups::group_of_leader;
 use crate::scenario::{Command, LoadSource, Scenario, TargetedCommand, TrafficSpec};
 use alloc::collections::BTreeMap;
@@ -48,8 +48,8 @@ pub(super) fn execute(run: &mut Run, script: &Script, command: &Command, out: Ev
         | Command::Wipe(names)
         | Command::Corrupt(names)
         | Command::Tear(names)
-        | Command::Skew(names, _)
-        | Command::Drift(names, _)
+        | Command::Skew { nodes: names, .. }
+        | Command::Drift { nodes: names, .. }
         | Command::Disk(names, _)
         | Command::Node(names, _) => fault::inject(run, &resolver, command, names, out),
         Command::Partition { .. }
@@ -57,11 +57,11 @@ pub(super) fn execute(run: &mut Run, script: &Script, command: &Command, out: Ev
         | Command::Link { .. }
         | Command::Intercept { .. }
         | Command::Mutate { .. } => network::apply(run, &resolver, command, out),
-        Command::Join(names, weight) => {
-            let join = |short: Rc<str>, name: &str| {
+        Command::Join { nodes: names, weight } => {
+            let join = |short_name: Rc<str>, name: &str| {
                 let (weight, name) = (*weight, name.into());
                 TopologyChange::Join(JoiningNode {
-                    short_name: short,
+                    short_name: short_name,
                     name,
                     weight,
                     is_voter: true,
@@ -73,9 +73,15 @@ pub(super) fn execute(run: &mut Run, script: &Script, command: &Command, out: Ev
             for_each_node(run, &resolver.nodes(run, names), |run, node| {
                 send_admin_command(run, node, &AdminCommand::Leave, out);
             });
-            change_topology(run, script, names, |short, _| TopologyChange::Leave(short), out);
+            change_topology(
+                run,
+                script,
+                names,
+                |short_name, _| TopologyChange::Leave(short_name),
+                out,
+            );
         }
-        Command::Weight(names, weight) => {
+        Command::Weight { nodes: names, weight } => {
             let admin = AdminCommand::Weight(*weight);
             for_each_node(run, &resolver.nodes(run, names), |run, node| {
                 send_admin_command(run, node, &admin, out);
@@ -84,35 +90,35 @@ pub(super) fn execute(run: &mut Run, script: &Script, command: &Command, out: Ev
                 run,
                 script,
                 names,
-                |short, _| TopologyChange::Weight(short, *weight),
+                |short_name, _| TopologyChange::Weight { node: short_name, weight: *weight },
                 out,
             );
         }
         Command::AddLearner(names) => {
-            let learn = |short: Rc<str>, name: &str| {
+            let join_as_learner = |short_name: Rc<str>, name: &str| {
                 TopologyChange::Join(JoiningNode {
-                    short_name: short,
+                    short_name: short_name,
                     name: name.into(),
                     weight: 100,
                     is_voter: false,
                 })
             };
-            change_topology(run, script, names, learn, out);
+            change_topology(run, script, names, join_as_learner, out);
         }
-        Command::Split(cluster_name, _)
-        | Command::Merge(cluster_name, _)
-        | Command::Move(cluster_name, ..)
+        Command::Split { cluster: cluster_name, .. }
+        | Command::Merge { cluster: cluster_name, .. }
+        | Command::Move { cluster: cluster_name, .. }
         | Command::Explain(cluster_name, _) => {
             execute_placement_command(run, script, command, cluster_name.as_deref(), out);
         }
-        Command::Get(client, key) => {
+        Command::Get { client, key } => {
             submit_operation(run, script, client, &ClientOperation::Get(Key::new(key)), out);
         }
-        Command::Put(client, key, value) => {
+        Command::Put { client, key, value } => {
             let value = Value::Text(value.as_str().into());
             submit_operation(run, script, client, &ClientOperation::Put(Key::new(key), value), out);
         }
-        Command::Delete(client, key) => {
+        Command::Delete { client, key } => {
             submit_operation(
                 run,
                 script,
@@ -121,11 +127,11 @@ pub(super) fn execute(run: &mut Run, script: &Script, command: &Command, out: Ev
                 out,
             );
         }
-        Command::Batch(client, ops, mode) => {
+        Command::Batch { client, ops, mode } => {
             let operation = ClientOperation::Batch(ops.as_slice().into(), mode.clone());
             submit_operation(run, script, client, &operation, out);
         }
-        Command::Lab(admin) => execute_lab_command(run, &resolver, admin, out),
+        Command::Lab(targeted) => execute_lab_command(run, &resolver, targeted, out),
         Command::Traffic(spec) => start_traffic(run, script, spec, out),
         Command::StopTraffic(name) => stop_traffic(run, name, out),
         // Already expanded into individual statements.
@@ -147,7 +153,7 @@ impl NameResolver<'_> {
     }
 
     fn node(&self, run: &Run, name: &str) -> Vec<NodeId> {
-        let Some(cluster_name) = leader_of(name) else { return run.nodes.resolve(name) };
+        let Some(cluster_name) = leader_qualifier(name) else { return run.nodes.resolve(name) };
         if group_of_leader(self.scenario, name).is_some() {
             return run
                 .resolved_group_leaders
@@ -156,9 +162,11 @@ impl NameResolver<'_> {
                 .map(|(_, node)| *node)
                 .collect();
         }
-        let clusters = select_clusters(self.scenario, Some(cluster_name).filter(|name| !name.is_empty()));
-        let is_target =
-            |node: &NodeId| run.nodes.get(*node).is_some_and(|entry| clusters.contains(&entry.cluster));
+        let clusters =
+            select_clusters(self.scenario, Some(cluster_name).filter(|name| !name.is_empty()));
+        let is_target = |node: &NodeId| {
+            run.nodes.get(*node).is_some_and(|entry| clusters.contains(&entry.cluster))
+        };
         self.leaders.iter().copied().filter(is_target).collect()
     }
 }
@@ -174,8 +182,8 @@ fn execute_lab_command(
         false => resolver.nodes(run, names),
         true => {
             let clusters = select_clusters(resolver.scenario, cluster.as_deref());
-            let actors = (0..).zip(run.nodes.all());
-            let members = actors.filter(|(_, actor)| clusters.contains(&actor.cluster));
+            let entries = (0..).zip(run.nodes.all());
+            let members = entries.filter(|(_, entry)| clusters.contains(&entry.cluster));
             members.map(|(number, _)| NodeId(number)).collect()
         }
     };
@@ -189,12 +197,14 @@ fn execute_lab_command(
 
 fn stop_traffic(run: &mut Run, name: &str, out: EventBuffer<'_>) {
     // The clients of traffic `c` are named `c1`, `c2` and so on.
-    let is_match = |short: &str| {
-        short.strip_prefix(name).is_some_and(|suffix| suffix.bytes().all(|b| b.is_ascii_digit()))
+    let is_match = |short_name: &str| {
+        short_name
+            .strip_prefix(name)
+            .is_some_and(|suffix| suffix.bytes().all(|b| b.is_ascii_digit()))
     };
-    let actors = run.nodes.all().iter().enumerate();
-    let clients: Vec<NodeId> = actors
-        .filter(|(_, actor)| actor.role == Role::Client && is_match(&actor.short_name))
+    let entries = run.nodes.all().iter().enumerate();
+    let clients: Vec<NodeId> = entries
+        .filter(|(_, entry)| entry.role == Role::Client && is_match(&entry.short_name))
         .map(|(n, _)| NodeId(n as u32))
         .collect();
     for_each_node(run, &clients, |run, node| {
@@ -207,23 +217,25 @@ fn execute_placement_command(
     run: &mut Run,
     script: &Script,
     command: &Command,
-    of: Option<&str>,
+    cluster_name: Option<&str>,
     out: EventBuffer<'_>,
 ) {
     let scenario = &script.scenario;
     let change = match command {
-        Command::Split(_, key) => TopologyChange::Split(key.as_str().into()),
-        Command::Merge(_, key) => TopologyChange::Merge(key.as_str().into()),
-        Command::Move(_, key, node) => {
+        Command::Split { key, .. } => TopologyChange::Split(key.as_str().into()),
+        Command::Merge { key, .. } => TopologyChange::Merge(key.as_str().into()),
+        Command::Move { key, destination: node, .. } => {
             // Static checks guarantee that a group here has exactly one node.
             let nodes = scenario.resolve_nodes(node);
-            let (_, short) = resolve_prefix(scenario, nodes.first().copied().unwrap_or(node));
-            TopologyChange::Move(key.as_str().into(), short.into())
+            let (_, short_name) = resolve_prefix(scenario, nodes.first().copied().unwrap_or(node));
+            TopologyChange::Move { key: key.as_str().into(), to: short_name.into() }
         }
-        Command::Explain(_, predicates) => return explain(run, scenario, of, predicates, out),
+        Command::Explain(_, predicates) => {
+            return explain(run, scenario, cluster_name, predicates, out);
+        }
         _ => return,
     };
-    for cluster in select_clusters(scenario, of) {
+    for cluster in select_clusters(scenario, cluster_name) {
         apply_change(run, script, cluster, &change, out);
     }
 }
@@ -232,16 +244,16 @@ fn execute_placement_command(
 fn explain(
     run: &mut Run,
     scenario: &Scenario,
-    of: Option<&str>,
+    cluster_name: Option<&str>,
     predicates: &[Condition],
     out: EventBuffer<'_>,
 ) {
-    for cluster in select_clusters(scenario, of) {
+    for cluster in select_clusters(scenario, cluster_name) {
         let Strategy::Layered { levels } = &scenario.clusters[cluster].common.strategy else {
             continue;
         };
-        let found = prune(levels, predicates);
-        let (touched, total, tree) = (found.touched, found.total, found.render().into());
+        let pruned = prune(levels, predicates);
+        let (touched, total, tree) = (pruned.touched, pruned.total, pruned.render().into());
         let node = run.clusters[cluster].coordinator();
         run.world.record(
             node,
@@ -255,7 +267,9 @@ fn explain(
 /// previous resolution, because another node has been elected since the fault.
 fn resolve_leaders(run: &mut Run, scenario: &Scenario, command: &Command) -> Vec<NodeId> {
     let is_recovery = matches!(command, Command::Restart(_) | Command::Resume(_));
-    for name in referenced_names(command).filter(|name| !is_recovery && leader_of(name).is_some()) {
+    for name in
+        referenced_names(command).filter(|name| !is_recovery && leader_qualifier(name).is_some())
+    {
         if let Some(group) = group_of_leader(scenario, name) {
             resolve_group_leaders(run, name, resolve_prefix(scenario, group));
             continue;
@@ -276,7 +290,8 @@ fn resolve_leaders(run: &mut Run, scenario: &Scenario, command: &Command) -> Vec
 fn resolve_group_leaders(run: &mut Run, name: &str, (clusters, group): (Vec<usize>, &str)) {
     run.resolved_group_leaders.retain(|(leader_name, _)| leader_name != name);
     for cluster in clusters {
-        let members = (0..).map(NodeId).zip(run.nodes.all()).filter(|(_, entry)| entry.cluster == cluster);
+        let members =
+            (0..).map(NodeId).zip(run.nodes.all()).filter(|(_, entry)| entry.cluster == cluster);
         let term = |(node, _)| Some((run.world.machine(node)?.group_leader_term(group)?, node));
         let newest = members.filter_map(term).max();
         run.resolved_group_leaders.extend(newest.map(|(_, node)| (String::from(name), node)));
@@ -300,9 +315,9 @@ fn change_topology(
 ) {
     let scenario = &script.scenario;
     for name in names.iter().flat_map(|name| scenario.resolve_nodes(name)) {
-        let (clusters, short) = resolve_prefix(scenario, name);
+        let (clusters, short_name) = resolve_prefix(scenario, name);
         for cluster in clusters {
-            apply_change(run, script, cluster, &change(short.into(), name), out);
+            apply_change(run, script, cluster, &change(short_name.into(), name), out);
         }
     }
 }
@@ -317,10 +332,10 @@ fn apply_change(
     let (Some(spec), states) = (script.scenario.cluster(cluster), run.clusters.clone()) else {
         return;
     };
-    if let (Some(states), Some(mut builder)) =
+    if let (Some(state), Some(mut builder)) =
         (states.get(cluster), ClusterBuilder::new(run, script, cluster, out))
     {
-        spec.kind.apply_change(states, change, &mut builder);
+        spec.kind.apply_change(state, change, &mut builder);
     }
 }
 
@@ -339,16 +354,16 @@ pub(super) fn ensure_client(
     run: &mut Run,
     script: &Script,
     cluster: usize,
-    short: &str,
+    short_name: &str,
     out: EventBuffer<'_>,
 ) -> Option<NodeId> {
-    if let Some(node) = run.nodes.find(cluster, short) {
+    if let Some(node) = run.nodes.find(cluster, short_name) {
         return Some(node);
     }
     let (spec, states) = (script.scenario.cluster(cluster)?, run.clusters.clone());
     let mut builder = ClusterBuilder::new(run, script, cluster, out)?;
-    let config = spec.kind.client_config(short, states.get(cluster)?, &mut builder)?;
-    let node = builder.register_node(short, Role::Client);
+    let config = spec.kind.client_config(short_name, states.get(cluster)?, &mut builder)?;
+    let node = builder.register_node(short_name, Role::Client);
     builder.install(node, config);
     builder.start(node);
     Some(node)
@@ -361,12 +376,12 @@ pub(super) fn submit_operation(
     operation: &ClientOperation,
     out: EventBuffer<'_>,
 ) {
-    let (clusters, short) = resolve_prefix(&script.scenario, name);
+    let (clusters, short_name) = resolve_prefix(&script.scenario, name);
     for cluster in clusters {
         let spec = script.scenario.cluster(cluster);
         let request = spec.and_then(|spec| spec.kind.client_request(operation));
         if let Some(request) = request
-            && let Some(node) = ensure_client(run, script, cluster, short, out)
+            && let Some(node) = ensure_client(run, script, cluster, short_name, out)
         {
             run.world.request(node, request, out);
         }
@@ -387,9 +402,9 @@ pub(super) fn start_traffic(
     out: EventBuffer<'_>,
 ) {
     let scenario = &script.scenario;
-    let first = scenario.loads.first();
+    let first_load = scenario.loads.first();
     let loaded: u32 = scenario.loads.iter().map(|load| load.count).sum();
-    let pattern = match first.map(|load| &load.source) {
+    let pattern = match first_load.map(|load| &load.source) {
         Some(LoadSource::Pattern(pattern)) => pattern.as_str(),
         _ => "user:{n}",
     };
@@ -406,25 +421,28 @@ pub(super) fn start_traffic(
     };
     // Mean interval per client in microseconds; the rate is in millionths of an operation per second.
     let interval = match spec.think_time {
-        Some(think) => u128::from(think.0),
+        Some(think_time) => u128::from(think_time.0),
         None => u128::from(spec.clients) * 1_000_000_000_000 / u128::from(spec.rate.max(1)),
     };
-    for (cluster, of) in scenario.clusters.iter().enumerate() {
-        let other = spec.cluster.as_ref().is_some_and(|name| *name != of.name);
-        if other || !of.kind.lab().has_clients {
+    for (cluster, cluster_spec) in scenario.clusters.iter().enumerate() {
+        let targets_other_cluster =
+            spec.cluster.as_ref().is_some_and(|name| *name != cluster_spec.name);
+        if targets_other_cluster || !cluster_spec.kind.lab().has_clients {
             continue;
         }
         for number in 0..spec.clients {
-            let short = format!("{}{}", spec.name, number + 1);
-            let Some(node) = ensure_client(run, script, cluster, &short, out) else { continue };
+            let short_name = format!("{}{}", spec.name, number + 1);
+            let Some(node) = ensure_client(run, script, cluster, &short_name, out) else {
+                continue;
+            };
             let workload = Workload {
                 mean_interval: Duration(interval.min(1 << 50) as u64),
-                gets: spec.gets,
-                puts: spec.puts,
-                appends: spec.appends,
-                swaps: spec.swaps,
-                scans: spec.scans,
-                writes: spec.writes,
+                get_ppm: spec.gets,
+                put_ppm: spec.puts,
+                append_ppm: spec.appends,
+                cas_ppm: spec.compare_and_swaps,
+                scan_ppm: spec.scans,
+                write_pattern: spec.write_pattern,
                 keys: keys.clone(),
                 value_bytes: spec.value_bytes.unwrap_or(DEFAULT_VALUE_BYTES),
                 has_explicit_size: spec.value_bytes.is_some(),

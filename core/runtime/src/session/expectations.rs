@@ -1,8 +1,8 @@
 //! Evaluates a scenario's expectations during a run and produces verdicts with evidence.
 
-use super::fact::{Verdict, VerdictBasis};
 use super::metric_source::{MetricSource, Number};
 use super::run::Truncation;
+use super::view_model::{Verdict, VerdictBasis};
 use crate::client;
 use crate::lab::Registry;
 use crate::lab::metrics::ClusterMetrics;
@@ -28,7 +28,8 @@ impl ResolvedInvariant {
     fn new(scenario: &Scenario, assertion: &Assertion) -> Option<Self> {
         let Assertion::Invariant(keyword, subject) = assertion else { return None };
         let names = scenario.cluster_names().enumerate();
-        let targets = names.filter(|(_, name)| subject.as_deref().is_none_or(|subject| subject == *name));
+        let targets =
+            names.filter(|(_, name)| subject.as_deref().is_none_or(|subject| subject == *name));
         let supporting =
             targets.map(|(index, _)| index).filter(|index| scenario.has_invariant(*index, keyword));
         Some(Self {
@@ -39,11 +40,11 @@ impl ResolvedInvariant {
 
     fn inputs<'s>(&self, source: &MetricSource<'s>) -> impl Iterator<Item = ErasedCheckInput<'s>> {
         let (monitors, metrics, scenario) = (source.monitors, source.metrics, source.scenario);
-        self.cluster_ids.iter().filter_map(move |at| {
+        self.cluster_ids.iter().filter_map(move |index| {
             let replicas =
-                scenario.clusters.get(*at).map_or(1, |spec| spec.common.replicas as usize);
-            let monitor = monitors.get(*at)?.as_ref()?;
-            let (metrics, now) = (metrics.clusters().get(*at)?, source.now);
+                scenario.clusters.get(*index).map_or(1, |spec| spec.common.replicas as usize);
+            let monitor = monitors.get(*index)?.as_ref()?;
+            let (metrics, now) = (metrics.clusters().get(*index)?, source.now);
             Some(ErasedCheckInput { monitor, metrics, replicas, now })
         })
     }
@@ -92,11 +93,12 @@ impl ExpectationChecker {
         let expectations = scenario.expectations.iter();
         let resolved: Rc<[_]> = expectations
             .clone()
-            .map(|one| ResolvedInvariant::new(scenario, &one.assertion))
+            .map(|expectation| ResolvedInvariant::new(scenario, &expectation.assertion))
             .collect();
         let monitors = expectations.zip(resolved.iter());
-        let monitors = monitors
-            .map(|(one, resolved)| PropertyMonitor::new(quantifier(one, resolved.as_ref())));
+        let monitors = monitors.map(|(expectation, resolved)| {
+            PropertyMonitor::new(quantifier(expectation, resolved.as_ref()))
+        });
         Self {
             monitors: monitors.collect(),
             resolved,
@@ -129,28 +131,28 @@ impl ExpectationChecker {
         let now = source.now;
         self.last_observed = (now, seq);
         let assertions = self.resolved.iter().zip(&source.scenario.expectations);
-        for (at, (monitor, (resolved, expectation))) in
+        for (index, (monitor, (resolved, expectation))) in
             self.monitors.iter_mut().zip(assertions).enumerate()
         {
             // End-of-run expectations are evaluated only in `verdicts`.
             if monitor.operator() != TemporalOperator::AtEnd {
                 let result = evaluate(&source, &expectation.assertion, resolved.as_ref());
                 // An undefined metric neither violates nor witnesses an assertion.
-                let seen = match monitor.operator() {
+                let is_satisfied = match monitor.operator() {
                     TemporalOperator::Sometimes => result == Some(true),
                     TemporalOperator::Always
                     | TemporalOperator::Eventually(_)
                     | TemporalOperator::AtEnd => result != Some(false),
                 };
-                let is_first_violation = !seen
+                let is_first_violation = !is_satisfied
                     && monitor.operator() == TemporalOperator::Always
                     && monitor.decision(None).is_none();
                 if is_first_violation {
                     let measured =
                         format_measurement(&source, &expectation.assertion, resolved.as_ref());
-                    self.first_violations.push((at, measured.into()));
+                    self.first_violations.push((index, measured.into()));
                 }
-                monitor.observe(now, seq, seen);
+                monitor.observe(now, seq, is_satisfied);
             }
         }
     }
@@ -175,13 +177,13 @@ impl ExpectationChecker {
     ) -> Vec<(&'static str, F)> {
         let expectation = source.scenario.expectations.get(number);
         let (Some(Some(resolved)), Some(Assertion::Invariant(keyword, _))) =
-            (self.resolved.get(number), expectation.map(|one| &one.assertion))
+            (self.resolved.get(number), expectation.map(|expectation| &expectation.assertion))
         else {
             return Vec::new();
         };
         let mut found = Vec::new();
-        for (at, cluster) in resolved.cluster_ids.iter().zip(resolved.inputs(source)) {
-            let Some(spec) = source.scenario.cluster(*at) else { continue };
+        for (index, cluster) in resolved.cluster_ids.iter().zip(resolved.inputs(source)) {
+            let Some(spec) = source.scenario.cluster(*index) else { continue };
             for conjunct in spec.kind.lab().conjuncts(keyword) {
                 let result = source
                     .scenario
@@ -270,10 +272,13 @@ impl ExpectationChecker {
                     Some(_) if current.is_none() => String::from("no samples"),
                     _ => format_measurement(source, &expectation.assertion, resolved),
                 };
-                let first_violation = self.first_violations.iter().find(|(index, _)| *index == number);
-                let first_violation = first_violation.map(|(_, measured)| &**measured).filter(|it| *it != measured);
+                let first_violation =
+                    self.first_violations.iter().find(|(index, _)| *index == number);
+                let first_violation =
+                    first_violation.map(|(_, measured)| &**measured).filter(|it| *it != measured);
                 // If the invariant is still violated, the current measurement is more informative.
-                let first_violation = first_violation.filter(|_| resolved.is_none() || current == Some(true));
+                let first_violation =
+                    first_violation.filter(|_| resolved.is_none() || current == Some(true));
                 let mut evidence = evidence(source, &expectation.assertion, resolved);
                 if evidence.is_empty() {
                     // The end of the run is not an event that can be inspected.
@@ -356,7 +361,7 @@ fn quantifier(expectation: &Expectation, resolved: Option<&ResolvedInvariant>) -
     match expectation.quantifier {
         // Invariants default to `always`.
         scenario::TemporalQuantifier::AtEnd
-            if resolved.is_some_and(|one| !one.invariant.is_checked_at_end()) =>
+            if resolved.is_some_and(|resolved| !resolved.invariant.is_checked_at_end()) =>
         {
             TemporalOperator::Always
         }
@@ -385,7 +390,7 @@ fn evaluate(
         Assertion::Invariant(..) => resolved?.holds(source),
         Assertion::Metric { metric, comparison, expected } => {
             let number = source.evaluate(metric)?.millionths;
-            let against = |other: i64| match comparison {
+            let compare_with = |other: i64| match comparison {
                 Comparison::Less => number < other,
                 Comparison::AtMost => number <= other,
                 Comparison::Equal => number == other,
@@ -395,8 +400,8 @@ fn evaluate(
                 Comparison::Within => false,
             };
             Some(match expected {
-                Expected::Number(other) => against(*other),
-                Expected::Metric(other) => against(source.evaluate(other)?.millionths),
+                Expected::Number(other) => compare_with(*other),
+                Expected::Metric(other) => compare_with(source.evaluate(other)?.millionths),
                 Expected::Range(low, high) => (*low..=*high).contains(&number),
             })
         }
@@ -419,7 +424,9 @@ fn clusters<'s>(
     subject: Option<&str>,
 ) -> impl Iterator<Item = &'s ClusterMetrics> {
     let named = source.scenario.cluster_names().zip(source.metrics.clusters());
-    named.filter(move |(cluster, _)| subject.is_none_or(|name| *cluster == name)).map(|(_, metrics)| metrics)
+    named
+        .filter(move |(cluster, _)| subject.is_none_or(|name| *cluster == name))
+        .map(|(_, metrics)| metrics)
 }
 
 fn format_measurement(
@@ -432,26 +439,31 @@ fn format_measurement(
             let value = source.evaluate(metric);
             // Rounding can make a value look equal to the bound. Avoid that where equality would
             // change the result.
-            let beside = |number: Option<Number>, bound: Option<i64>| {
+            let format_against_bound = |number: Option<Number>, bound: Option<i64>| {
                 let bound = bound.filter(|_| {
                     evaluate(source, assertion, resolved) != Some(is_inclusive(*comparison))
                 });
-                let shown = |number: Number| match bound {
+                let format_number = |number: Number| match bound {
                     Some(bound) => number.format_distinct_from(bound),
                     None => number.format(),
                 };
-                number.map_or_else(|| String::from("undefined"), shown)
+                number.map_or_else(|| String::from("undefined"), format_number)
             };
             match expected {
                 Expected::Metric(other) => {
                     let other = source.evaluate(other);
-                    let of = |number: Option<Number>| number.map(|number| number.millionths);
-                    format!("{} vs {}", beside(value, of(other)), beside(other, of(value)))
+                    let millionths =
+                        |number: Option<Number>| number.map(|number| number.millionths);
+                    format!(
+                        "{} vs {}",
+                        format_against_bound(value, millionths(other)),
+                        format_against_bound(other, millionths(value))
+                    )
                 }
-                Expected::Number(other) => beside(value, Some(*other)),
+                Expected::Number(other) => format_against_bound(value, Some(*other)),
                 Expected::Range(low, high) => {
                     let below = value.is_some_and(|value| value.millionths < *low);
-                    beside(value, Some(if below { *low } else { *high }))
+                    format_against_bound(value, Some(if below { *low } else { *high }))
                 }
             }
         }
@@ -474,7 +486,8 @@ fn evidence(
         Assertion::Metric { metric, .. } => metric,
     };
     let inputs = clusters(source, metric.subject.as_deref());
-    let mut events: Vec<u32> = inputs.flat_map(|of| of.evidence(&metric.keyword)).collect();
+    let mut events: Vec<u32> =
+        inputs.flat_map(|metrics| metrics.evidence(&metric.keyword)).collect();
     events.sort();
     events
 }

@@ -1,6 +1,6 @@
 //! Tracks the intervals with an active fault, which charts shade.
 
-use super::fact::FaultInterval;
+use super::view_model::FaultInterval;
 use crate::lab::Process;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -37,13 +37,15 @@ impl FaultTracker {
             Fault::Started | Fault::Resumed => self.down_nodes.retain(|down| *down != node),
             Fault::Partitioned { .. } => self.partitioned = true,
             Fault::Healed => self.partitioned = false,
-            Fault::Network { rule } if now == Time::ZERO => self.initial_rules = rule.0 + 1,
-            Fault::Network { rule } => self.apply_link_rule(world, rule.0),
-            Fault::NodeCost { before: previous, after: current }
-            | Fault::Disk { before: previous, after: current }
+            Fault::LinkRuleAdded { rule_index } if now == Time::ZERO => {
+                self.initial_rules = rule_index.0 + 1
+            }
+            Fault::LinkRuleAdded { rule_index } => self.apply_link_rule(world, rule_index.0),
+            Fault::NodeCostChanged { before: previous, after: current }
+            | Fault::DiskChanged { before: previous, after: current }
                 if now > Time::ZERO =>
             {
-                let key = (node, matches!(fault, Fault::Disk { .. }));
+                let key = (node, matches!(fault, Fault::DiskChanged { .. }));
                 let baseline = self.node_costs.get(&key).map_or(previous.0, |known| known.0);
                 self.node_costs.insert(key, (baseline, current.0));
             }
@@ -61,16 +63,16 @@ impl FaultTracker {
     }
 
     /// Starts tracking a link that the rule matches, and applies the rule to all tracked links.
-    fn apply_link_rule(&mut self, world: &World<Process>, number: u32) {
+    fn apply_link_rule(&mut self, world: &World<Process>, rule_index: u32) {
         let network = world.network();
-        let Some((rule, _)) = network.rule(number) else { return };
+        let Some((rule, _)) = network.rule(rule_index) else { return };
         let nodes = || (0..world.len() as u32).map(NodeId);
         let sample = nodes().filter(|from| rule.from.contains(*from)).find_map(|from| {
             Some((from, nodes().find(|to| *to != from && rule.to.contains(*to))?))
         });
         if let Some((from, to)) = sample.filter(|sample| !self.links.contains_key(sample)) {
-            let [baseline, current] =
-                [self.initial_rules, number].map(|by| network.profile_as_of(by, from, to));
+            let [baseline, current] = [self.initial_rules, rule_index]
+                .map(|rule_count| network.profile_as_of(rule_count, from, to));
             self.links.insert((from, to), (baseline.severity(), current));
         }
         for ((from, to), (_, current)) in self.links.iter_mut() {

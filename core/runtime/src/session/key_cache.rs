@@ -54,8 +54,8 @@ impl KeyCache {
         nodes: &WeightedNodes,
         keys: &Rc<KeySet>,
     ) -> Option<Rc<InitialPlacement>> {
-        let is_match = |one: &&(Strategy, WeightedNodes, Rc<KeySet>, _)| {
-            one.0 == *strategy && one.1 == *nodes && Rc::ptr_eq(&one.2, keys)
+        let is_match = |cached: &&(Strategy, WeightedNodes, Rc<KeySet>, _)| {
+            cached.0 == *strategy && cached.1 == *nodes && Rc::ptr_eq(&cached.2, keys)
         };
         self.placements.iter().find(is_match).map(|(.., initial)| initial.clone())
     }
@@ -67,8 +67,8 @@ impl KeyCache {
         let nodes = nodes(scenario, cluster);
         let keys = self.keys(&loads_of(scenario, &spec.name)).unwrap_or_default();
         let initial = self.initial_placement(&spec.common.strategy, &nodes, &keys);
-        let make = || Rc::new(InitialPlacement::compute(&spec.common.strategy, &nodes, &keys));
-        let initial = initial.unwrap_or_else(make);
+        let compute = || Rc::new(InitialPlacement::compute(&spec.common.strategy, &nodes, &keys));
+        let initial = initial.unwrap_or_else(compute);
         PlacementInput { nodes, keys, initial }
     }
 }
@@ -80,7 +80,7 @@ fn nodes(scenario: &Scenario, cluster: usize) -> WeightedNodes {
 
 pub(super) fn precomputed_clusters(scenario: &Scenario) -> impl Iterator<Item = usize> {
     let clusters = scenario.clusters.iter().enumerate();
-    clusters.filter(|(_, spec)| spec.kind.lab().is_precomputed).map(|(at, _)| at)
+    clusters.filter(|(_, spec)| spec.kind.lab().is_precomputed).map(|(index, _)| index)
 }
 
 fn estimate_key_count(load: &LoadSpec, files: &Files) -> u64 {
@@ -102,7 +102,7 @@ pub struct Progress {
     /// Number of clusters whose keys are placed.
     pub clusters_done: usize,
     /// Whether the next cluster's keys are generated and now being placed.
-    pub placing: bool,
+    pub is_placing_keys: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -113,7 +113,7 @@ pub struct KeyCacheBuilder {
     /// Index into `precomputed_clusters`.
     next_cluster: usize,
     /// The placement in progress for that cluster.
-    placing: Option<(PlacementJob, WeightedNodes)>,
+    current_job: Option<(PlacementJob, WeightedNodes)>,
     /// Work units completed, out of an estimated `total`.
     done: u64,
     total: u64,
@@ -130,7 +130,7 @@ impl KeyCacheBuilder {
             previous,
             key_set_builder: KeyCollector::default(),
             next_cluster: 0,
-            placing: None,
+            current_job: None,
             done: 0,
             total: 0,
         };
@@ -174,7 +174,7 @@ impl KeyCacheBuilder {
             done,
             total: self.total,
             clusters_done: self.next_cluster,
-            placing: self.placing.is_some(),
+            is_placing_keys: self.current_job.is_some(),
         }
     }
 
@@ -211,27 +211,27 @@ impl KeyCacheBuilder {
         };
         // Keep the node list between steps: rebuilding a thousand names would dominate a short
         // step.
-        let Some((mut placing, nodes)) = self.placing.take() else {
+        let Some((mut job, nodes)) = self.current_job.take() else {
             let nodes = nodes(scenario, cluster);
             match self.previous.initial_placement(&spec.common.strategy, &nodes, &keys) {
                 Some(initial) => {
                     self.finish_cluster(spec.common.strategy.clone(), nodes, keys, initial);
                 }
                 None => {
-                    let placing = PlacementJob::initial(&spec.common.strategy, &nodes, &keys);
-                    self.placing = Some((placing, nodes));
+                    let job = PlacementJob::initial(&spec.common.strategy, &nodes, &keys);
+                    self.current_job = Some((job, nodes));
                 }
             }
             return false;
         };
         let mut remaining = budget;
-        let placed = placing.step(&mut remaining);
+        let placed = job.step(&mut remaining);
         self.done = self.done.saturating_add(budget - remaining);
         if placed {
-            let initial = Rc::new(InitialPlacement::from_job(placing));
+            let initial = Rc::new(InitialPlacement::from_job(job));
             self.finish_cluster(spec.common.strategy.clone(), nodes, keys, initial);
         } else {
-            self.placing = Some((placing, nodes));
+            self.current_job = Some((job, nodes));
         }
         false
     }

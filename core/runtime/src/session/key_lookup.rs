@@ -5,13 +5,13 @@ use super::script::Script;
 use crate::lab::KeyLocation;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
-use shardlab_base::hash::{HashFunction, md5, random_token};
+use shardlab_base::hash::{HashFunction, md5, random_partitioner_token};
 use shardlab_placement::slots::{hash_tag, redis_slot};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct KeyLookupView {
     /// Name of the cluster or real system.
-    pub rule: String,
+    pub system: String,
     /// Cluster index; `None` for a real system.
     pub cluster: Option<usize>,
     /// Ring position, slot or range index, depending on the strategy.
@@ -27,16 +27,18 @@ pub struct KeyLookupView {
 #[must_use]
 pub(super) fn locate_key(run: &Run, script: &Script, key: &str) -> Vec<KeyLookupView> {
     let mut views = Vec::new();
-    for (at, spec) in script.scenario.clusters.iter().enumerate() {
-        let found =
-            run.clusters.get(at).and_then(|it| it.locate_key(&run.world, &run.nodes, at, key));
+    for (index, spec) in script.scenario.clusters.iter().enumerate() {
+        let found = run
+            .clusters
+            .get(index)
+            .and_then(|it| it.locate_key(&run.world, &run.nodes, index, key));
         let Some(KeyLocation { position, steps, owners: mut names }) = found else { continue };
         let owner = if names.is_empty() { String::new() } else { names.remove(0) };
         let keyword = spec.kind.capabilities().keyword(&spec.common);
-        let rule = if spec.name.is_empty() { String::from(keyword) } else { spec.name.clone() };
+        let system = if spec.name.is_empty() { String::from(keyword) } else { spec.name.clone() };
         views.push(KeyLookupView {
-            rule,
-            cluster: Some(at),
+            system,
+            cluster: Some(index),
             position,
             steps,
             owner,
@@ -45,26 +47,26 @@ pub(super) fn locate_key(run: &Run, script: &Script, key: &str) -> Vec<KeyLookup
     }
     let digest = md5(key.as_bytes());
     let [a, b, c, d, .., w, x, y, z] = digest;
-    let product = |rule: &str, steps: Vec<(&'static str, String)>| KeyLookupView {
-        rule: String::from(rule),
+    let real_system = |system: &str, steps: Vec<(&'static str, String)>| KeyLookupView {
+        system: String::from(system),
         cluster: None,
         position: 0,
         steps,
         owner: String::new(),
         replicas: Vec::new(),
     };
-    let tagged = String::from_utf8_lossy(hash_tag(key.as_bytes())).into_owned();
-    views.push(product(
+    let hashed_part = String::from_utf8_lossy(hash_tag(key.as_bytes())).into_owned();
+    views.push(real_system(
         "Redis Cluster",
-        alloc::vec![("hashed part", tagged), ("slot", redis_slot(key.as_bytes()).to_string())],
+        alloc::vec![("hashed part", hashed_part), ("slot", redis_slot(key.as_bytes()).to_string())],
     ));
     let token = HashFunction::Cassandra.hash_bytes(key.as_bytes()) as i64;
-    views.push(product("Cassandra, Murmur3", alloc::vec![("token", token.to_string())]));
-    let token = random_token(key.as_bytes());
-    views.push(product("Cassandra, random", alloc::vec![("token", token.to_string())]));
+    views.push(real_system("Cassandra, Murmur3", alloc::vec![("token", token.to_string())]));
+    let token = random_partitioner_token(key.as_bytes());
+    views.push(real_system("Cassandra, random", alloc::vec![("token", token.to_string())]));
     let point = u32::from_le_bytes([a, b, c, d]);
-    views.push(product("memcached, ketama", alloc::vec![("point", point.to_string())]));
+    views.push(real_system("memcached, ketama", alloc::vec![("point", point.to_string())]));
     let point = u32::from_be_bytes([w, x, y, z]);
-    views.push(product("md5(key) % 2^32", alloc::vec![("point", point.to_string())]));
+    views.push(real_system("md5(key) % 2^32", alloc::vec![("point", point.to_string())]));
     views
 }

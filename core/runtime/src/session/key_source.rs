@@ -32,8 +32,8 @@ pub fn keys<'l>(load: &'l LoadSpec, files: &'l Files) -> impl Iterator<Item = Co
         let pattern = KeyPattern::new(text, load.count);
         numbers.map(move |number| Cow::Owned(pattern.text(number).into_bytes()))
     });
-    let read = lines.into_iter().flatten().take(MAX_FILE_KEYS).map(Cow::Owned);
-    generated.chain(listed.map(|key| Cow::Borrowed(key.as_bytes()))).chain(read)
+    let file_keys = lines.into_iter().flatten().take(MAX_FILE_KEYS).map(Cow::Owned);
+    generated.chain(listed.map(|key| Cow::Borrowed(key.as_bytes()))).chain(file_keys)
 }
 
 /// Approximate number of evenly spaced rows sampled from a large file.
@@ -92,12 +92,14 @@ impl LoadCursor {
                     true
                 }
                 (LoadReader::List, LoadSource::List(keys)) => self.keys_read < keys.len(),
-                (LoadReader::File { bytes, at, column }, _) if self.keys_read < MAX_FILE_KEYS => {
+                (LoadReader::File { bytes, offset, column }, _)
+                    if self.keys_read < MAX_FILE_KEYS =>
+                {
                     self.text.clear();
-                    let mut rest = &bytes[*at..];
+                    let mut rest = &bytes[*offset..];
                     let cell = column.next(&mut rest, true);
                     let found = cell.map(|cell| self.text.extend_from_slice(cell)).is_some();
-                    *at = bytes.len() - rest.len();
+                    *offset = bytes.len() - rest.len();
                     found
                 }
                 _ => false,
@@ -135,7 +137,7 @@ enum LoadReader {
     /// A CSV file, read up to byte `offset`.
     File {
         bytes: Rc<[u8]>,
-        at: usize,
+        offset: usize,
         column: Box<ColumnReader>,
     },
 }
@@ -168,7 +170,7 @@ impl LoadReader {
             LoadSource::File { name, column } => match files.get(name) {
                 Some(bytes) => Self::File {
                     bytes: bytes.clone(),
-                    at: 0,
+                    offset: 0,
                     column: Box::new(ColumnReader::new(bytes, column)),
                 },
                 None => Self::List,
@@ -197,10 +199,10 @@ pub fn key_set(scenario: &Scenario, cluster: &str, files: &Files) -> KeySet {
 
 /// The region and rack of a node.
 #[must_use]
-pub fn node_location(scenario: &Scenario, short: &str, full: &str) -> FailureDomain {
+pub fn node_location(scenario: &Scenario, short_name: &str, full_name: &str) -> FailureDomain {
     let mut location = FailureDomain::default();
     for (number, spec) in (1..).zip(&scenario.locations) {
-        if spec.nodes.iter().any(|name| name == short || name == full) {
+        if spec.nodes.iter().any(|name| name == short_name || name == full_name) {
             *(if spec.is_region { &mut location.region } else { &mut location.rack }) = number;
         }
     }
@@ -211,8 +213,8 @@ pub fn node_location(scenario: &Scenario, short: &str, full: &str) -> FailureDom
 const PROBE_BYTES: usize = 65_536;
 
 #[must_use]
-pub fn lacks_column(table: &[u8], column: &str) -> bool {
-    let mut head = &table[..table.len().min(PROBE_BYTES)];
+pub fn lacks_column(csv: &[u8], column: &str) -> bool {
+    let mut head = &csv[..csv.len().min(PROBE_BYTES)];
     ColumnReader::new(head, column).next(&mut head, true).is_none()
 }
 

@@ -114,7 +114,7 @@ impl Session {
                 done,
                 total,
                 clusters_done: self.precomputed_cluster_count(),
-                placing: false,
+                is_placing_keys: false,
             })
         })
     }
@@ -124,9 +124,9 @@ impl Session {
     pub fn seek_progress(&self) -> Option<Progress> {
         let target = self.pending_seek?;
         // If the frontier is already past the target, the view is the run doing the work.
-        let ahead =
+        let preparation =
             self.timeline.frontier().prepare_progress().or_else(|| self.view.prepare_progress());
-        let (done, total) = ahead
+        let (done, total) = preparation
             .map_or((self.frontier_time().min(target).0, target.0), |(done, total)| {
                 (done as u64, total as u64)
             });
@@ -134,7 +134,7 @@ impl Session {
             done,
             total: total.max(1),
             clusters_done: self.precomputed_cluster_count(),
-            placing: false,
+            is_placing_keys: false,
         })
     }
 

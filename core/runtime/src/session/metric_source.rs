@@ -1,6 +1,6 @@
 //! Evaluates the scenario language's metrics by name.
 
-use super::fact::Role;
+use super::view_model::Role;
 use crate::client;
 use crate::lab::metrics::{ClusterMetrics, RunMetrics};
 use crate::lab::{ClusterMonitor, Process};
@@ -29,7 +29,7 @@ pub struct MetricSource<'r> {
 }
 
 fn contains_keyword(keywords: &[KeywordDoc], keyword: &str) -> bool {
-    keywords.iter().any(|(known, _)| *known == keyword)
+    keywords.iter().any(|(recorded, _)| *recorded == keyword)
 }
 
 #[must_use]
@@ -44,22 +44,23 @@ impl MetricSource<'_> {
         let keyword = name.keyword.as_str();
         let subject = name.subject.as_deref();
         let targets = self.scenario.cluster_names().enumerate();
-        let targets = targets.filter(|(_, cluster)| subject.is_none_or(|subject| subject == *cluster));
-        let reports_metric = |at: &usize| {
-            let kind = self.scenario.cluster(*at).map(|it| &it.kind);
+        let targets =
+            targets.filter(|(_, cluster)| subject.is_none_or(|subject| subject == *cluster));
+        let reports_metric = |index: &usize| {
+            let kind = self.scenario.cluster(*index).map(|it| &it.kind);
             match kind.is_some_and(|kind| kind.lab().is_precomputed) {
-                true => self.metrics.clusters().get(*at).is_some_and(|m| {
+                true => self.metrics.clusters().get(*index).is_some_and(|m| {
                     self.scenario.labs.metric(keyword, core::iter::once(&m.lab), self.now).is_some()
                 }),
                 false => {
                     kind.is_some_and(|kind| kind.lab().has_machines)
-                        && self.scenario.has_metric(*at, keyword)
+                        && self.scenario.has_metric(*index, keyword)
                 }
             }
         };
-        let indexes: Vec<usize> = targets.map(|(at, _)| at).filter(reports_metric).collect();
+        let indexes: Vec<usize> = targets.map(|(index, _)| index).filter(reports_metric).collect();
         let per_cluster: Vec<_> =
-            indexes.iter().filter_map(|at| self.metrics.clusters().get(*at)).collect();
+            indexes.iter().filter_map(|index| self.metrics.clusters().get(*index)).collect();
         if per_cluster.is_empty() {
             return None;
         }
@@ -80,20 +81,21 @@ impl MetricSource<'_> {
                     | "unavailable-now"
                     | "unavailable-time"
             );
-            let is_analysis = |at: &usize| {
-                self.scenario.cluster(*at).is_some_and(|it| it.kind.lab().is_precomputed)
+            let is_analysis = |index: &usize| {
+                self.scenario.cluster(*index).is_some_and(|it| it.kind.lab().is_precomputed)
             };
-            let mut keyed = indexes.iter().zip(&per_cluster).map(|(at, m)| match is_analysis(at) {
-                true => m.lab.vacuous_reason(keyword).is_none(),
-                false => m.common.ledger.has_acknowledged(),
-            });
-            let mut none = || !keyed.any(|has| has);
-            (is_key_metric && none()).then_some("no key was loaded or written")
+            let mut has_keys =
+                indexes.iter().zip(&per_cluster).map(|(index, m)| match is_analysis(index) {
+                    true => m.lab.vacuous_reason(keyword).is_none(),
+                    false => m.common.ledger.has_acknowledged(),
+                });
+            let mut has_no_keys = || !has_keys.any(|has| has);
+            (is_key_metric && has_no_keys()).then_some("no key was loaded or written")
         };
         // Lab-specific clients do not appear in the shared client metrics.
-        let has_lab_clients = |at: &usize| {
+        let has_lab_clients = |index: &usize| {
             self.scenario
-                .cluster(*at)
+                .cluster(*index)
                 .is_some_and(|it| it.kind.capabilities().reports_client_metric(keyword))
         };
         let client_reason =
@@ -112,10 +114,12 @@ impl MetricSource<'_> {
         let keyword = name.keyword.as_str();
         let clusters = match &name.subject {
             None => 0..self.scenario.cluster_names().count(),
-            Some(of) => match self.scenario.cluster_names().position(|cluster| cluster == of) {
-                Some(at) => at..at + 1,
-                None => return self.node_metric(keyword, of),
-            },
+            Some(subject) => {
+                match self.scenario.cluster_names().position(|cluster| cluster == subject) {
+                    Some(index) => index..index + 1,
+                    None => return self.node_metric(keyword, subject),
+                }
+            }
         };
         // Hot path: called on every metric change, so avoid allocating.
         let per_cluster = self.metrics.clusters().get(clusters.clone()).unwrap_or_default();
@@ -124,7 +128,8 @@ impl MetricSource<'_> {
         {
             return None;
         }
-        let kinds = clusters.clone().filter_map(|at| self.scenario.cluster(at)).map(|it| &it.kind);
+        let kinds =
+            clusters.clone().filter_map(|index| self.scenario.cluster(index)).map(|it| &it.kind);
         let lab_metrics = per_cluster.iter().map(|m| &m.lab);
         if let Some(number) = self.scenario.labs.metric(keyword, lab_metrics, self.now) {
             return Some(number);
@@ -138,7 +143,7 @@ impl MetricSource<'_> {
             // A metric that no cluster reports is undefined, not zero.
             _ if (self.scenario.labs.metric_owner(keyword).is_some()
                 || contains_keyword(client::keywords::METRICS, keyword))
-                && !clusters.clone().any(|at| self.scenario.has_metric(at, keyword)) =>
+                && !clusters.clone().any(|index| self.scenario.has_metric(index, keyword)) =>
             {
                 return None;
             }
@@ -165,8 +170,11 @@ impl MetricSource<'_> {
     pub(super) fn overdue(&self, cluster: usize) -> u64 {
         let queued =
             |client| self.world.machine(client).map_or(0, |process| process.queued_count());
-        let both = self.scenario.cluster(cluster).zip(self.metrics.clusters().get(cluster));
-        both.map_or(0, |(it, of)| of.client.overdue(self.now, it.common.timeout.0, &queued))
+        let spec_and_metrics =
+            self.scenario.cluster(cluster).zip(self.metrics.clusters().get(cluster));
+        spec_and_metrics.map_or(0, |(spec, metrics)| {
+            metrics.client.overdue(self.now, spec.common.timeout.0, &queued)
+        })
     }
 
     /// A key or message metric, aggregated over `clusters`.
@@ -179,20 +187,26 @@ impl MetricSource<'_> {
         let sum = |f: fn(&ClusterMetrics) -> u64| -> u64 { per_cluster.iter().map(f).sum() };
         let keys = || sum(|m| m.common.ledger.keys());
         Some(match keyword {
-            "moved" => Number::share(fraction_millionths(sum(|m| m.common.ledger.moved()), keys())),
+            "moved" => {
+                Number::fraction(fraction_millionths(sum(|m| m.common.ledger.moved()), keys()))
+            }
             "moved-keys" => Number::count(sum(|m| m.common.ledger.moved())),
             "moved-bytes" => Number::bytes(sum(|m| m.common.ledger.copied().bytes)),
             "copied" => Number::count(sum(|m| m.common.ledger.copied().keys)),
-            "balance" => Number::ratio(clusters.map(|at| self.balance(at).0).max().unwrap_or(0)),
-            "load-cv" => Number::ratio(clusters.map(|at| self.balance(at).1).max().unwrap_or(0)),
+            "balance" => {
+                Number::ratio(clusters.map(|index| self.balance(index).0).max().unwrap_or(0))
+            }
+            "load-cv" => {
+                Number::ratio(clusters.map(|index| self.balance(index).1).max().unwrap_or(0))
+            }
             "keys" => Number::count(keys()),
             "bytes" => {
-                let of = |at: usize| {
-                    self.storage_nodes(at).map(|node| self.usage(at, node).1).sum::<u64>()
+                let cluster_bytes = |index: usize| {
+                    self.storage_nodes(index).map(|node| self.usage(index, node).1).sum::<u64>()
                 };
-                Number::bytes(clusters.map(of).sum())
+                Number::bytes(clusters.map(cluster_bytes).sum())
             }
-            "share" => Number::share(1_000_000),
+            "share" => Number::fraction(1_000_000),
             "lost" => Number::count(sum(|m| m.common.ledger.lost())),
             "unavailable" => Number::count(sum(|m| m.common.ledger.peak_unavailable())),
             "unavailable-now" => Number::count(sum(|m| m.common.ledger.unavailable())),
@@ -201,9 +215,9 @@ impl MetricSource<'_> {
                 Number::time(longest.max().unwrap_or(0))
             }
             "messages-per-read" => {
-                let caused = sum(|m| m.read_cost.millionths());
+                let read_messages = sum(|m| m.read_cost.millionths());
                 let reads = sum(|m| m.client.read_latency.total()).max(1);
-                Number::ratio(i64::try_from(caused / reads).unwrap_or(MAX_MILLIONTHS))
+                Number::ratio(i64::try_from(read_messages / reads).unwrap_or(MAX_MILLIONTHS))
             }
             "messages" => Number::count(sum(|m| m.messages)),
             "sent-bytes" => Number::bytes(sum(|m| m.sent_bytes)),
@@ -218,15 +232,18 @@ impl MetricSource<'_> {
 
     /// A metric of a named lab object other than a node.
     fn object_metric(&self, keyword: &str, name: &str) -> Option<Number> {
-        let (clusters, short) = super::name::resolve_prefix(self.scenario, name);
-        let of = |at: usize| self.metrics.clusters().get(at)?.lab.object_metric(keyword, short);
-        clusters.into_iter().find_map(of)
+        let (clusters, short_name) = super::name::resolve_prefix(self.scenario, name);
+        let metric_in_cluster = |index: usize| {
+            self.metrics.clusters().get(index)?.lab.object_metric(keyword, short_name)
+        };
+        clusters.into_iter().find_map(metric_in_cluster)
     }
 
     /// A metric of one table, or summed over all.
-    fn table_metric(&self, keyword: &str, of: Option<&str>) -> Option<Number> {
+    fn table_metric(&self, keyword: &str, table_name: Option<&str>) -> Option<Number> {
         let tables = self.scenario.tables.iter();
-        let tables: Vec<_> = tables.filter(|t| of.is_none_or(|name| t.name == name)).collect();
+        let tables: Vec<_> =
+            tables.filter(|t| table_name.is_none_or(|name| t.name == name)).collect();
         if tables.is_empty() {
             return None;
         }
@@ -242,7 +259,7 @@ impl MetricSource<'_> {
             "stored-after" => sum(&|t| t.table.bytes_stored(&t.effective_groups())),
             _ => {
                 let millionths = fraction_millionths(after(), before());
-                return Some(Number { millionths, unit: DisplayUnit::Share });
+                return Some(Number { millionths, unit: DisplayUnit::Percent });
             }
         };
         Some(Number::bytes(bytes))
@@ -257,30 +274,30 @@ impl MetricSource<'_> {
         if matches!(keyword, "queue" | "busy" | "disk-queue" | "nic-queue") {
             return self.load_metric(keyword, nodes.into_iter());
         }
-        let (mut keys, mut bytes, mut all) = (0, 0, 0);
+        let (mut keys, mut bytes, mut cluster_keys) = (0, 0, 0);
         let mut lab_value: Option<Number> = None;
         for node in nodes {
-            let actor = self.nodes.get(node)?;
-            let (node_keys, node_bytes) = self.usage(actor.cluster, node);
+            let entry = self.nodes.get(node)?;
+            let (node_keys, node_bytes) = self.usage(entry.cluster, node);
             keys += node_keys;
             bytes += node_bytes;
-            let metrics = self.metrics.clusters().get(actor.cluster)?;
-            all += metrics.common.ledger.keys();
-            let more = metrics.lab.node_metric(keyword, node);
-            lab_value = match (lab_value, more) {
-                (Some(one), Some(two)) => Some(Number {
-                    millionths: one.millionths.saturating_add(two.millionths),
-                    ..one
+            let metrics = self.metrics.clusters().get(entry.cluster)?;
+            cluster_keys += metrics.common.ledger.keys();
+            let node_value = metrics.lab.node_metric(keyword, node);
+            lab_value = match (lab_value, node_value) {
+                (Some(total), Some(value)) => Some(Number {
+                    millionths: total.millionths.saturating_add(value.millionths),
+                    ..total
                 }),
-                (one, two) => one.or(two),
+                (total, value) => total.or(value),
             };
         }
         match keyword {
             "keys" => Some(Number::count(keys)),
             "bytes" => Some(Number::bytes(bytes)),
             "share" => Some(Number {
-                millionths: fraction_millionths(keys, all),
-                unit: DisplayUnit::Share,
+                millionths: fraction_millionths(keys, cluster_keys),
+                unit: DisplayUnit::Percent,
             }),
             _ => lab_value,
         }
@@ -299,7 +316,7 @@ impl MetricSource<'_> {
             }
             _ => {}
         }
-        let loads: Vec<CpuLoad> = nodes.filter_map(|node| self.world.load(node)).collect();
+        let loads: Vec<CpuLoad> = nodes.filter_map(|node| self.world.cpu_load(node)).collect();
         Some(match keyword {
             "queue" => {
                 let peak = loads.iter().map(|load| load.peak_queue_len).max()?;
@@ -309,16 +326,16 @@ impl MetricSource<'_> {
                 let busy_time = loads.iter().map(|load| load.busy_time.0).max()?;
                 Number {
                     millionths: fraction_millionths(busy_time, self.now.0),
-                    unit: DisplayUnit::Share,
+                    unit: DisplayUnit::Percent,
                 }
             }
         })
     }
 
     fn storage_nodes(&self, cluster: usize) -> impl Iterator<Item = NodeId> {
-        let actors = (0..).zip(self.nodes.all());
-        actors
-            .filter(move |(_, actor)| actor.cluster == cluster && actor.role == Role::Storage)
+        let entries = (0..).zip(self.nodes.all());
+        entries
+            .filter(move |(_, entry)| entry.cluster == cluster && entry.role == Role::Storage)
             .map(|(node, _)| NodeId(node))
     }
 
@@ -334,9 +351,10 @@ impl MetricSource<'_> {
     fn balance(&self, cluster: usize) -> (i64, i64) {
         let Some(spec) = self.scenario.cluster(cluster) else { return (0, 0) };
         let is_member = |node: NodeId| {
-            let known = self.metrics.clusters().get(cluster)?.common.membership.get(&node).copied();
+            let recorded =
+                self.metrics.clusters().get(cluster)?.common.membership.get(&node).copied();
             let number = self.nodes.get(node)?.short_name.strip_prefix('n')?.parse::<u32>().ok()?;
-            Some(spec.kind.lab().uses_placement && known.unwrap_or(number <= spec.common.nodes))
+            Some(spec.kind.lab().uses_placement && recorded.unwrap_or(number <= spec.common.nodes))
         };
         let key_counts =
             self.storage_nodes(cluster).map(|node| (node, self.usage(cluster, node).0));

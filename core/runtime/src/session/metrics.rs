@@ -42,7 +42,7 @@ impl Session {
         let scenario = &self.script.scenario;
         let is_multi_cluster = scenario.cluster_names().count() > 1;
         let mut views = Vec::new();
-        for (keyword, meaning) in scenario::keywords::metrics(scenario.labs) {
+        for (keyword, description) in scenario::keywords::metrics(scenario.labs) {
             // Available only by name: a whole cluster's share is always 100%, and every disk has a
             // queue.
             if matches!(keyword, "share" | "disk-queue" | "nic-queue") {
@@ -61,15 +61,15 @@ impl Session {
                             subject: metric.subject,
                             formatted: number.format(),
                             value: number.millionths,
-                            description: meaning,
+                            description: description,
                         });
                     }
                 }
                 continue;
             }
-            for (at, spec) in scenario.clusters.iter().enumerate() {
+            for (index, spec) in scenario.clusters.iter().enumerate() {
                 // Labs that store no keys report only their own metrics.
-                if !spec.kind.lab().holds_keys && !scenario.has_metric(at, keyword) {
+                if !spec.kind.lab().holds_keys && !scenario.has_metric(index, keyword) {
                     continue;
                 }
                 let subject = is_multi_cluster.then(|| spec.name.clone());
@@ -84,7 +84,7 @@ impl Session {
                     subject,
                     formatted: number.format(),
                     value: number.millionths,
-                    description: meaning,
+                    description: description,
                 });
             }
         }
@@ -111,32 +111,40 @@ impl Session {
         let seconds = bucket_width.0 as f64 / 1e6;
         let len = chosen.iter().map(|buckets| buckets.len()).max()?;
         // Include the empty buckets after the last event.
-        let reached = self.frontier_time().0.checked_div(bucket_width.0).unwrap_or(0) as usize;
-        let len = len.max(reached).min(SERIES_BUCKETS as usize);
+        let elapsed_buckets =
+            self.frontier_time().0.checked_div(bucket_width.0).unwrap_or(0) as usize;
+        let len = len.max(elapsed_buckets).min(SERIES_BUCKETS as usize);
         let mut cumulative = 0.0;
         let mut values = Vec::with_capacity(len);
-        for at in 0..len {
-            let counters = || chosen.iter().filter_map(|buckets| buckets.get(at));
+        for index in 0..len {
+            let counters = || chosen.iter().filter_map(|buckets| buckets.get(index));
             // Gauges keep their last value.
-            let gauges = || chosen.iter().filter_map(|buckets| buckets.get(at).or(buckets.last()));
+            let gauges =
+                || chosen.iter().filter_map(|buckets| buckets.get(index).or(buckets.last()));
             values.push(match keyword {
-                "throughput" => counters().map(|s| f64::from(s.succeeded)).sum::<f64>() / seconds,
-                "failed" => counters().map(|s| f64::from(s.failed)).sum::<f64>() / seconds,
-                "unavailable" => gauges().map(|s| f64::from(s.unavailable)).sum(),
-                "committed" => gauges().map(|s| s.committed as f64).sum(),
-                "log" => gauges().map(|s| s.max_log_len as f64).fold(0.0, f64::max),
+                "throughput" => {
+                    counters().map(|bucket| f64::from(bucket.succeeded)).sum::<f64>() / seconds
+                }
+                "failed" => {
+                    counters().map(|bucket| f64::from(bucket.failed)).sum::<f64>() / seconds
+                }
+                "unavailable" => gauges().map(|bucket| f64::from(bucket.unavailable)).sum(),
+                "committed" => gauges().map(|bucket| bucket.committed as f64).sum(),
+                "log" => gauges().map(|bucket| bucket.max_log_len as f64).fold(0.0, f64::max),
                 "elections" => {
-                    cumulative += counters().map(|s| f64::from(s.elections)).sum::<f64>();
+                    cumulative += counters().map(|bucket| f64::from(bucket.elections)).sum::<f64>();
                     cumulative
                 }
                 "moved-bytes" => {
-                    cumulative += counters().map(|s| s.moved_bytes as f64).sum::<f64>() / 1e6;
+                    cumulative +=
+                        counters().map(|bucket| bucket.moved_bytes as f64).sum::<f64>() / 1e6;
                     cumulative
                 }
                 "latency" => {
                     // Unanswered operations have no latency.
-                    let count: u32 = counters().map(|s| s.succeeded + s.wrong_results).sum();
-                    let sum: u64 = counters().map(|s| s.latency_sum).sum();
+                    let count: u32 =
+                        counters().map(|bucket| bucket.succeeded + bucket.wrong_results).sum();
+                    let sum: u64 = counters().map(|bucket| bucket.latency_sum).sum();
                     if count == 0 { 0.0 } else { sum as f64 / f64::from(count) / 1e3 }
                 }
                 _ => return None,
@@ -150,8 +158,8 @@ impl Session {
             "moved-bytes" => "MB",
             _ => "ms",
         };
-        let band = self.expected_range(keyword, subject);
-        Some(SeriesView { name: String::from(name), unit, bucket_width, values, band })
+        let expected_range = self.expected_range(keyword, subject);
+        Some(SeriesView { name: String::from(name), unit, bucket_width, values, expected_range })
     }
 
     /// The range that an expectation allows for a duration metric, in microseconds.

@@ -18,7 +18,6 @@ mod edit;
 mod events;
 mod execute;
 pub mod expectations;
-pub mod fact;
 mod fault_intervals;
 mod halt;
 pub mod history;
@@ -40,6 +39,7 @@ mod terms;
 mod time_series;
 pub mod timeline;
 mod verdicts;
+pub mod view_model;
 mod warnings;
 
 pub use crate::scenario::parse::MAX_SOURCE_BYTES;
@@ -49,9 +49,8 @@ pub use crate::scenario::{Completion, Diagnostic, Edit, Interleavings, encode_li
 pub use branch::{TraceDiff, TraceDiffStatus};
 pub use column::{ColumnGroupView, ColumnLayoutView, QueryCostView};
 pub use edit::with_seed;
-pub use fact::*;
-pub use history::fact::{HistoryBarView, MAX_HISTORY_BARS, OperationHistoryView};
 pub use history::file_check::{HistoryFileCheck, format_names as history_format_names};
+pub use history::view_model::{HistoryBarView, MAX_HISTORY_BARS, OperationHistoryView};
 pub use key_cache::Progress;
 pub use key_lookup::KeyLookupView;
 pub use key_source::MAX_FILE_KEYS;
@@ -60,9 +59,11 @@ pub use run::Truncation;
 pub use shardlab_base::text::{ReferenceEntry, ReferenceSection, csv, quote_if_needed, quoted};
 pub use shardlab_base::{Duration, ExecutionBudget, MessageClass, NodeId, Time};
 pub use shardlab_ids::{
-    DecodedField, DecodedId, IdDecodeError, IdScheme, civil::format_timestamp, decode as decode_id,
+    DecodedField, DecodedId, IdDecodeError, IdScheme, decode as decode_id,
+    timestamp::format_timestamp,
 };
 pub use shardlab_placement::shard_key;
+pub use view_model::*;
 
 use crate::lab::{ClusterView, Lab, LabView, Registry};
 use crate::scenario::{self, Scenario, When};
@@ -250,47 +251,50 @@ impl Session {
 
     /// Indexes of the clusters of lab `L`.
     #[must_use]
-    pub fn clusters_of<P: Lab>(&self) -> Vec<usize> {
+    pub fn clusters_of<L: Lab>(&self) -> Vec<usize> {
         let scenario = &self.script.scenario;
         let all = 0..scenario.cluster_names().count();
-        all.filter(|at| scenario.cluster(*at).is_some_and(|spec| spec.kind.get::<P>().is_some()))
-            .collect()
+        all.filter(|index| {
+            scenario.cluster(*index).is_some_and(|spec| spec.kind.get::<L>().is_some())
+        })
+        .collect()
     }
 
     /// One cluster at the playback position, typed as lab `L`.
     #[must_use]
-    pub fn site<P: Lab>(&self, cluster: usize) -> ClusterView<'_, P> {
+    pub fn cluster_nodes<L: Lab>(&self, cluster: usize) -> ClusterView<'_, L> {
         ClusterView::new(&self.view.world, &self.view.nodes, cluster)
     }
 
     /// The clusters of lab `L` with their metrics, at the playback position.
-    pub fn views<P: Lab>(&self) -> impl Iterator<Item = LabView<'_, P>> {
+    pub fn views<L: Lab>(&self) -> impl Iterator<Item = LabView<'_, L>> {
         self.views_of(&self.view)
     }
 
     /// Like `views`, but at the frontier.
-    pub fn final_views<P: Lab>(&self) -> impl Iterator<Item = LabView<'_, P>> {
+    pub fn final_views<L: Lab>(&self) -> impl Iterator<Item = LabView<'_, L>> {
         self.views_of(self.timeline.frontier())
     }
 
     /// The current state of one cluster, or `None` if it belongs to another lab.
     #[must_use]
-    pub fn cluster_view<P: Lab>(&self, cluster: usize) -> Option<LabView<'_, P>> {
-        self.views().nth(self.clusters_of::<P>().iter().position(|index| *index == cluster)?)
+    pub fn cluster_view<L: Lab>(&self, cluster: usize) -> Option<LabView<'_, L>> {
+        self.views().nth(self.clusters_of::<L>().iter().position(|index| *index == cluster)?)
     }
 
-    fn views_of<'s, P: Lab>(&'s self, run: &'s Run) -> impl Iterator<Item = LabView<'s, P>> {
+    fn views_of<'s, L: Lab>(&'s self, run: &'s Run) -> impl Iterator<Item = LabView<'s, L>> {
         let Run { world, nodes, metrics, .. } = run;
-        self.clusters_of::<P>().into_iter().filter_map(move |at| {
-            let (spec, metrics) = (self.script.scenario.cluster(at)?, metrics.clusters().get(at)?);
-            Some(LabView { cluster: ClusterView::new(world, nodes, at), spec, metrics })
+        self.clusters_of::<L>().into_iter().filter_map(move |index| {
+            let (spec, metrics) =
+                (self.script.scenario.cluster(index)?, metrics.clusters().get(index)?);
+            Some(LabView { cluster: ClusterView::new(world, nodes, index), spec, metrics })
         })
     }
 
     /// The clusters of lab `L` at the playback position.
-    pub fn sites<P: Lab>(&self) -> impl Iterator<Item = ClusterView<'_, P>> {
+    pub fn all_cluster_nodes<L: Lab>(&self) -> impl Iterator<Item = ClusterView<'_, L>> {
         let (world, nodes) = (&self.view.world, &self.view.nodes);
-        self.clusters_of::<P>()
+        self.clusters_of::<L>()
             .into_iter()
             .map(move |cluster| ClusterView::new(world, nodes, cluster))
     }
@@ -328,9 +332,10 @@ impl Session {
     /// One-based line of the last scheduled statement up to the playback position.
     #[must_use]
     pub fn current_line(&self) -> Option<u32> {
-        let happened = self.script.schedule.partition_point(|due| due.at <= self.now());
-        let timed = happened.checked_sub(1).and_then(|at| self.script.schedule.get(at));
-        let last = timed.and_then(|due| self.script.statement(due.statement))?;
+        let executed_count =
+            self.script.schedule.partition_point(|scheduled| scheduled.at <= self.now());
+        let timed = executed_count.checked_sub(1).and_then(|index| self.script.schedule.get(index));
+        let last = timed.and_then(|scheduled| self.script.statement(scheduled.statement))?;
         (!matches!(last.when, When::Start)).then_some(last.line)
     }
 }

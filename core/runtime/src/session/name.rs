@@ -8,20 +8,20 @@ use alloc::vec::Vec;
 
 /// Qualifies a node name with its cluster if the scenario has several.
 #[must_use]
-pub(super) fn full_name(scenario: &Scenario, cluster: usize, short: &str) -> String {
+pub(super) fn full_name(scenario: &Scenario, cluster: usize, short_name: &str) -> String {
     match scenario.cluster_names().nth(cluster) {
-        Some(prefix) if scenario.cluster_names().count() > 1 => format!("{prefix}.{short}"),
-        _ => String::from(short),
+        Some(prefix) if scenario.cluster_names().count() > 1 => format!("{prefix}.{short_name}"),
+        _ => String::from(short_name),
     }
 }
 
 /// The clusters selected by a name's prefix (all, without one), and the unqualified name.
 #[must_use]
 pub(super) fn resolve_prefix<'n>(scenario: &Scenario, name: &'n str) -> (Vec<usize>, &'n str) {
-    if let Some((prefix, short)) = name.split_once('.')
-        && let Some(at) = scenario.clusters.iter().position(|cluster| cluster.name == prefix)
+    if let Some((prefix, short_name)) = name.split_once('.')
+        && let Some(index) = scenario.clusters.iter().position(|cluster| cluster.name == prefix)
     {
-        return (alloc::vec![at], short);
+        return (alloc::vec![index], short_name);
     }
     ((0..scenario.clusters.len()).collect(), name)
 }
@@ -33,25 +33,27 @@ impl Session {
     pub fn next_node_name(&self, target: Option<usize>) -> String {
         let scenario = self.scenario();
         let is_target = |cluster: usize| target.is_none_or(|target| target == cluster);
-        let number = |short: &str| short.strip_prefix('n')?.parse::<u32>().ok();
+        let number = |short_name: &str| short_name.strip_prefix('n')?.parse::<u32>().ok();
         let mut highest = 0;
         for (_, spec) in scenario.clusters.iter().enumerate().filter(|it| is_target(it.0)) {
             highest = highest.max(spec.kind.capabilities().nodes(&spec.common));
         }
         for statement in &scenario.statements {
-            let (Command::Join(names, _) | Command::AddLearner(names)) = &statement.command else {
+            let (Command::Join { nodes: names, .. } | Command::AddLearner(names)) =
+                &statement.command
+            else {
                 continue;
             };
-            for (clusters, short) in names.iter().map(|name| resolve_prefix(scenario, name)) {
+            for (clusters, short_name) in names.iter().map(|name| resolve_prefix(scenario, name)) {
                 if clusters.into_iter().any(is_target) {
-                    highest = highest.max(number(short).unwrap_or(0));
+                    highest = highest.max(number(short_name).unwrap_or(0));
                 }
             }
         }
         for node in self.timeline.frontier().nodes.all().iter().filter(|it| is_target(it.cluster)) {
             highest = highest.max(number(&node.short_name).unwrap_or(0));
         }
-        let short = format!("n{}", highest.saturating_add(1));
-        target.map_or(short.clone(), |target| full_name(scenario, target, &short))
+        let short_name = format!("n{}", highest.saturating_add(1));
+        target.map_or(short_name.clone(), |target| full_name(scenario, target, &short_name))
     }
 }

@@ -102,17 +102,19 @@ impl Session {
         }
         let work_limit = self.view.work().saturating_add(budget.work);
         // Wait for the frontier; running ahead of it would compute events twice.
-        let mut arrived = is_computed;
+        let mut can_reach_target = is_computed;
         let mut discarded = Vec::new();
-        while arrived && self.view.next_event_time(&self.script).is_some_and(|due| due <= target) {
-            arrived = self.view.work() < work_limit;
-            if !arrived || !self.view.step(&self.script, &mut discarded) {
+        while can_reach_target
+            && self.view.next_event_time(&self.script).is_some_and(|due| due <= target)
+        {
+            can_reach_target = self.view.work() < work_limit;
+            if !can_reach_target || !self.view.step(&self.script, &mut discarded) {
                 break;
             }
             discarded.clear();
         }
-        self.pending_seek = (!arrived).then_some(target);
-        if arrived && self.view.ended.is_none() && self.view.now() < target {
+        self.pending_seek = (!can_reach_target).then_some(target);
+        if can_reach_target && self.view.ended.is_none() && self.view.now() < target {
             self.view.world.advance_to(target);
         }
         if self.view.world.seq() != before {

@@ -68,7 +68,7 @@ const WORK_PER_ROW: u64 = 8;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Truncation {
     /// True for the placement work limit, false for the event limit.
-    pub by_work: bool,
+    pub hit_work_limit: bool,
     pub events: u32,
     pub at: Time,
 }
@@ -77,7 +77,7 @@ impl Truncation {
     #[must_use]
     pub fn message(&self) -> String {
         let (events, at) = (self.events, Duration(self.at.0));
-        match self.by_work {
+        match self.hit_work_limit {
             true => format!(
                 "The run was truncated at {at}, after {events} events: placement analyses are \
                  limited to {MAX_PLACEMENT_COST} steps in total."
@@ -143,8 +143,10 @@ impl Run {
     #[must_use]
     pub fn new(script: &Script, out: &mut Vec<Event<Process>>) -> Self {
         let scenario = &script.scenario;
-        let locations =
-            scenario.locations.iter().map(|site| (site.name.clone(), site.nodes.clone()));
+        let locations = scenario
+            .locations
+            .iter()
+            .map(|location| (location.name.clone(), location.nodes.clone()));
         let mut run = Self {
             world: World::new(scenario.seed, build::default_link_profile(scenario)),
             nodes: NodeTable::new(scenario.cluster_names(), &scenario.groups, locations.collect()),
@@ -169,11 +171,11 @@ impl Run {
             row_work: 0,
         };
         build::build(&mut run, script, out);
-        let first = |cluster: usize| {
-            let at = run.nodes.all().iter().position(|entry| entry.cluster == cluster)?;
-            run.world.config(NodeId(at as u32)).map(|config| config.new_monitor())
+        let new_monitor = |cluster: usize| {
+            let first_node = run.nodes.all().iter().position(|entry| entry.cluster == cluster)?;
+            run.world.config(NodeId(first_node as u32)).map(|config| config.new_monitor())
         };
-        run.monitors = (0..scenario.cluster_names().count()).map(first).collect();
+        run.monitors = (0..scenario.cluster_names().count()).map(new_monitor).collect();
         let (metrics, monitors, nodes, world) =
             (&run.metrics, &run.monitors[..], &run.nodes, &run.world);
         run.checker.observe_initial(MetricSource {
@@ -212,9 +214,11 @@ impl Run {
     fn next_statement(&self, script: &Script) -> Option<NextStatement> {
         let scheduled = script.schedule.get(self.next_scheduled).copied();
         match (scheduled, self.delayed.first().copied()) {
-            (Some(one), Some(two)) if two.at < one.at => Some(NextStatement::Delayed(two)),
-            (Some(one), _) => Some(NextStatement::Scheduled(one)),
-            (None, two) => two.map(NextStatement::Delayed),
+            (Some(scheduled), Some(delayed)) if delayed.at < scheduled.at => {
+                Some(NextStatement::Delayed(delayed))
+            }
+            (Some(scheduled), _) => Some(NextStatement::Scheduled(scheduled)),
+            (None, delayed) => delayed.map(NextStatement::Delayed),
         }
     }
 
@@ -285,9 +289,10 @@ impl Run {
             |event: &Event<Process>| self.world.power(event.node) != PowerState::Down;
         let changed = match command {
             // A request to a crashed node is traced but has no effect.
-            Command::Lab(_) | Command::Split(..) | Command::Merge(..) | Command::Move(..) => {
-                out[first..].iter().any(was_received) || self.is_preparing()
-            }
+            Command::Lab(_)
+            | Command::Split { .. }
+            | Command::Merge { .. }
+            | Command::Move { .. } => out[first..].iter().any(was_received) || self.is_preparing(),
             Command::Heal => !was_connected,
             // Already expanded into individual statements.
             Command::Nemesis(_) => true,
@@ -309,19 +314,19 @@ impl Run {
         let statements = &script.scenario.statements;
         let mut counts = alloc::vec![(0, 0); statements.len()];
         let at_start: Vec<u32> = script.initial_statements().map(|(number, _)| number).collect();
-        let mut done = |number: Option<u32>, times: u32, no_ops: u32| {
-            if let Some(of) = number.and_then(|number| counts.get_mut(number as usize)) {
-                *of = (of.0 + times, of.1 + no_ops);
+        let mut add_counts = |number: Option<u32>, executions: u32, no_ops: u32| {
+            if let Some(count) = number.and_then(|number| counts.get_mut(number as usize)) {
+                *count = (count.0 + executions, count.1 + no_ops);
             }
         };
         for number in &at_start {
-            done(Some(*number), 1, 0);
+            add_counts(Some(*number), 1, 0);
         }
         for due in &script.schedule[..self.next_scheduled] {
-            done(Some(due.statement), 1, 0);
+            add_counts(Some(due.statement), 1, 0);
         }
-        for (trigger, times) in script.triggers.iter().zip(&self.trigger_counts) {
-            done(Some(*trigger), *times, 0);
+        for (trigger, executions) in script.triggers.iter().zip(&self.trigger_counts) {
+            add_counts(Some(*trigger), *executions, 0);
         }
         for execution in &self.no_ops {
             let number = match *execution {
@@ -331,7 +336,7 @@ impl Run {
                 }
                 ExecutionId::Triggered(trigger) => script.triggers.get(trigger as usize).copied(),
             };
-            done(number, 0, 1);
+            add_counts(number, 0, 1);
         }
         counts
     }
@@ -346,13 +351,13 @@ impl Run {
         let known = self.clock_overrides.iter().position(|clock| *clock.names == *names);
         let mut clock = match known {
             // The latest drift wins, so an entry that sets one moves to the end.
-            Some(at) => self.clock_overrides.remove(at),
+            Some(index) => self.clock_overrides.remove(index),
             None => ClockOverride { names: names.into(), skew: 0, drift: None },
         };
         clock.skew = clock.skew.saturating_add(skew);
         clock.drift = drift.or(clock.drift);
         match known.filter(|_| drift.is_none()) {
-            Some(at) => self.clock_overrides.insert(at, clock),
+            Some(index) => self.clock_overrides.insert(index, clock),
             None => self.clock_overrides.push(clock),
         }
     }
@@ -428,17 +433,17 @@ impl Run {
                 self.world.advance_to(end.min(self.world.next_due().unwrap_or(end)));
             }
             self.ended = Some(end);
-            let (by_work, events) = (self.work >= MAX_PLACEMENT_COST, self.world.seq());
-            self.truncated = at_limit.then_some(Truncation { by_work, events, at: end });
+            let (hit_work_limit, events) = (self.work >= MAX_PLACEMENT_COST, self.world.seq());
+            self.truncated = at_limit.then_some(Truncation { hit_work_limit, events, at: end });
             self.check_expectations(script, end, self.world.seq());
         }
     }
 
     /// Observes `out[first..]`, including events appended by triggers.
     fn observe_events(&mut self, script: &Script, out: &mut Vec<Event<Process>>, first: usize) {
-        let (mut at, mut cascade) = (first, 0);
-        while at < out.len() {
-            self.observe_event(script, out, &mut at, &mut cascade);
+        let (mut cursor, mut cascade_len) = (first, 0);
+        while cursor < out.len() {
+            self.observe_event(script, out, &mut cursor, &mut cascade_len);
         }
     }
 
@@ -449,23 +454,23 @@ impl Run {
         &mut self,
         script: &Script,
         out: &mut Vec<Event<Process>>,
-        at: &mut usize,
-        cascade: &mut u32,
+        cursor: &mut usize,
+        cascade_len: &mut u32,
     ) {
-        let event = &out[*at];
-        *at += 1;
+        let event = &out[*cursor];
+        *cursor += 1;
         let (node, now) = (event.node, event.at);
-        let actor = self.nodes.get(node).map(|actor| (actor.cluster, actor.role));
+        let node_info = self.nodes.get(node).map(|node_info| (node_info.cluster, node_info.role));
         let before = self.metrics.revision();
         let mut violated = false;
-        if let Some((cluster, role)) = actor {
+        if let Some((cluster, role)) = node_info {
             if let (SimEventKind::Delivered { from }, Role::Storage | Role::Replica) =
                 (&event.kind, role)
             {
                 self.metrics.record_delivery(cluster, *from);
                 // Count the delivered message, which was queued until now.
-                if let Some(load) = self.world.load(node) {
-                    self.metrics.queue_peaks.record(node, now, load.queue + 1);
+                if let Some(load) = self.world.cpu_load(node) {
+                    self.metrics.queue_peaks.record(node, now, load.queue_len + 1);
                 }
                 if let Some(work) = self.world.last_processed(node) {
                     self.metrics.record_processing(cluster, work, now);
@@ -484,9 +489,14 @@ impl Run {
         }
         let has_changed = self.metrics.revision() != before;
         // Fast path: most messages and timers affect no expectation or trigger.
-        let is_plain = !matches!(event.kind, SimEventKind::Traced(_) | SimEventKind::Fault(_));
-        if !is_plain || violated || has_changed || !script.triggers.is_empty() {
-            self.check_and_trigger(script, (out, *at - 1), (violated, has_changed), cascade);
+        let is_routine_io = !matches!(event.kind, SimEventKind::Traced(_) | SimEventKind::Fault(_));
+        if !is_routine_io || violated || has_changed || !script.triggers.is_empty() {
+            self.check_and_trigger(
+                script,
+                (out, *cursor - 1),
+                (violated, has_changed),
+                cascade_len,
+            );
         }
     }
 
@@ -505,11 +515,11 @@ impl Run {
     fn check_and_trigger(
         &mut self,
         script: &Script,
-        (out, at): (&mut Vec<Event<Process>>, usize),
+        (out, index): (&mut Vec<Event<Process>>, usize),
         (violated, has_changed): (bool, bool),
-        cascade: &mut u32,
+        cascade_len: &mut u32,
     ) {
-        let event = &out[at];
+        let event = &out[index];
         let (node, seq, now) = (event.node, event.seq, event.at);
         let mut stop = false;
         match &event.kind {
@@ -537,8 +547,8 @@ impl Run {
             self.check_expectations(script, now, seq);
         }
         for mut pending in fired {
-            *cascade += 1;
-            if pending.at <= now && *cascade > MAX_CASCADE {
+            *cascade_len += 1;
+            if pending.at <= now && *cascade_len > MAX_CASCADE {
                 // Delay mutually triggering statements so that time advances.
                 pending.at = now + Duration::millis(1);
             }
@@ -563,7 +573,7 @@ impl Run {
 
     /// The delayed triggers and the indexes of all triggers fired so far.
     #[must_use]
-    pub fn pending(&self) -> (&[PendingTrigger], &[u32]) {
+    pub fn trigger_state(&self) -> (&[PendingTrigger], &[u32]) {
         (&self.delayed, &self.fired)
     }
 
@@ -579,10 +589,10 @@ impl Run {
         &mut self,
         script: &Script,
         at: Time,
-        happened: Option<(&'static str, NodeId)>,
+        event_trigger: Option<(&'static str, NodeId)>,
     ) -> Vec<PendingTrigger> {
         let mut fired = Vec::new();
-        let Some((keyword, subject)) = happened else { return fired };
+        let Some((keyword, subject)) = event_trigger else { return fired };
         for (trigger, number) in (0..).zip(&script.triggers) {
             let Some(statement) = script.statement(*number) else { continue };
             let When::On { node, event: expected, repeats, delay } = &statement.when else {

@@ -62,22 +62,22 @@ impl Script {
             .unwrap_or(Time(last.saturating_add(DEFAULT_TAIL_MICROS).max(MIN_DEFAULT_END_MICROS)));
         let mut schedule = Vec::new();
         let mut triggers = Vec::new();
-        for (number, statement) in (0..).zip(&scenario.statements) {
+        for (index, statement) in (0..).zip(&scenario.statements) {
             match &statement.when {
                 When::Start => {}
-                When::At(at) => schedule.push(ScheduledStatement { at: *at, statement: number }),
-                When::Every { every, from, until } => {
+                When::At(at) => schedule.push(ScheduledStatement { at: *at, statement: index }),
+                When::Every { interval, from, until } => {
                     let until = until.unwrap_or(end).min(end);
                     let mut at = *from;
                     for _ in 0..MAX_REPEATS {
                         if at > until || schedule.len() >= MAX_SCHEDULE_LEN {
                             break;
                         }
-                        schedule.push(ScheduledStatement { at, statement: number });
-                        at += *every;
+                        schedule.push(ScheduledStatement { at, statement: index });
+                        at += *interval;
                     }
                 }
-                When::On { .. } => triggers.push(number),
+                When::On { .. } => triggers.push(index),
             }
         }
         schedule.sort();
@@ -86,18 +86,18 @@ impl Script {
     }
 
     #[must_use]
-    pub fn statement(&self, number: u32) -> Option<&Statement> {
-        self.scenario.statements.get(number as usize)
+    pub fn statement(&self, index: u32) -> Option<&Statement> {
+        self.scenario.statements.get(index as usize)
     }
 
     /// The untimed statements with their indexes, excluding settings already applied while building
     /// the world.
     pub fn initial_statements(&self) -> impl Iterator<Item = (u32, &Statement)> {
         let all = (0..).zip(&self.scenario.statements);
-        all.filter(|(_, it)| {
-            it.when == When::Start
-                && !is_environment_setting(&it.command)
-                && !matches!(it.command, Command::Weight(..))
+        all.filter(|(_, statement)| {
+            statement.when == When::Start
+                && !is_environment_setting(&statement.command)
+                && !matches!(statement.command, Command::Weight { .. })
         })
     }
 
@@ -112,7 +112,7 @@ impl Script {
         let (a, b) = (&self.scenario, &other.scenario);
         let is_unscheduled =
             |statement: &&Statement| !matches!(statement.when, When::At(_) | When::Every { .. });
-        let fixed = |scenario: &Scenario| {
+        let unscheduled = |scenario: &Scenario| {
             let items = scenario.statements.iter().filter(is_unscheduled);
             items
                 .map(|statement| (statement.when.clone(), statement.command.clone()))
@@ -132,22 +132,22 @@ impl Script {
             && Rc::ptr_eq(&self.files, &other.files)
             && a.bugs == b.bugs
             && a.loads == b.loads
-            && fixed(a) == fixed(b)
+            && unscheduled(a) == unscheduled(b)
             && assertions(a) == assertions(b);
         if !same {
             return None;
         }
-        let command = |script: &'_ Self, due: &ScheduledStatement| {
-            script.statement(due.statement).map(|s| s.command.clone())
+        let command = |script: &'_ Self, scheduled: &ScheduledStatement| {
+            script.statement(scheduled.statement).map(|s| s.command.clone())
         };
-        for (one, two) in self.schedule.iter().zip(&other.schedule) {
-            if one.at != two.at || command(self, one) != command(other, two) {
-                return Some(one.at.min(two.at));
+        for (ours, theirs) in self.schedule.iter().zip(&other.schedule) {
+            if ours.at != theirs.at || command(self, ours) != command(other, theirs) {
+                return Some(ours.at.min(theirs.at));
             }
         }
-        let rest = self.schedule.len().min(other.schedule.len());
-        let next = self.schedule.get(rest).or_else(|| other.schedule.get(rest));
-        Some(next.map_or(Time::NEVER, |due| due.at))
+        let common_len = self.schedule.len().min(other.schedule.len());
+        let next = self.schedule.get(common_len).or_else(|| other.schedule.get(common_len));
+        Some(next.map_or(Time::NEVER, |scheduled| scheduled.at))
     }
 }
 
@@ -159,7 +159,7 @@ pub fn is_environment_setting(command: &Command) -> bool {
         Command::Link { .. }
             | Command::Disk(..)
             | Command::Node(..)
-            | Command::Skew(..)
-            | Command::Drift(..)
+            | Command::Skew { .. }
+            | Command::Drift { .. }
     )
 }

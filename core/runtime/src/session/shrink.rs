@@ -33,7 +33,7 @@ pub struct Shrinker {
     stage: Stage,
     attempts: u32,
     /// Decision time and end time of the best scenario's run.
-    decided: Option<(Time, Time)>,
+    decision_and_end: Option<(Time, Time)>,
     /// The failure to preserve; `None` before the first run.
     failure: Option<FailureSignature>,
     /// The last fault-free variant run, and whether the expectation held in it.
@@ -75,11 +75,11 @@ impl Shrinker {
         let text = expand_source(labs, text).unwrap_or_else(|| String::from(text));
         let mut best: Vec<String> = Vec::new();
         for line in text.lines().filter(|line| !line.trim().is_empty()) {
-            match best.last_mut().filter(|above| !above.contains('#')) {
+            match best.last_mut().filter(|previous_line| !previous_line.contains('#')) {
                 // Join continuation lines so that a statement is removed as a unit.
-                Some(above) if line.starts_with([' ', '\t']) => {
-                    above.push(' ');
-                    above.push_str(line.trim());
+                Some(previous_line) if line.starts_with([' ', '\t']) => {
+                    previous_line.push(' ');
+                    previous_line.push_str(line.trim());
                 }
                 _ => best.push(String::from(line)),
             }
@@ -92,7 +92,7 @@ impl Shrinker {
             expectation: String::from(expectation),
             stage: Stage::Reproduce,
             attempts: 0,
-            decided: None,
+            decision_and_end: None,
             failure: None,
             baseline: None,
             files: Rc::default(),
@@ -162,8 +162,8 @@ impl Shrinker {
                 || self.labs.declares_cluster(first)
         };
         let lines = self.best.iter().enumerate();
-        let candidates =
-            lines.filter(|(index, line)| !is_preserved(line) && !self.recoveries.contains_key(index));
+        let candidates = lines
+            .filter(|(index, line)| !is_preserved(line) && !self.recoveries.contains_key(index));
         candidates.map(|(index, _)| index).collect()
     }
 
@@ -178,14 +178,17 @@ impl Shrinker {
             return;
         }
         let mut removed: Vec<usize> = removable.iter().copied().skip(from).take(size).collect();
-        let orphaned =
-            |(_, faults): &(&usize, &Vec<usize>)| faults.iter().all(|at| removed.contains(at));
+        let orphaned = |(_, faults): &(&usize, &Vec<usize>)| {
+            faults.iter().all(|index| removed.contains(index))
+        };
         let orphaned: Vec<usize> =
-            self.recoveries.iter().filter(orphaned).map(|(at, _)| *at).collect();
+            self.recoveries.iter().filter(orphaned).map(|(index, _)| *index).collect();
         removed.extend(orphaned);
         let lines = self.best.iter().enumerate();
-        let text: Vec<String> =
-            lines.filter(|(at, _)| !removed.contains(at)).map(|(_, line)| line.clone()).collect();
+        let text: Vec<String> = lines
+            .filter(|(index, _)| !removed.contains(index))
+            .map(|(_, line)| line.clone())
+            .collect();
         let fails = self.reproduces_failure(&text);
         if fails {
             self.accept(text);
@@ -198,22 +201,23 @@ impl Shrinker {
     /// other expectations may need time.
     fn shrink_end(&mut self, eighths: u64) {
         self.stage = Stage::Numbers { line: 0, word: 0 };
-        let Some((decided, ended)) = self.decided else { return };
+        let Some((decided, ended)) = self.decision_and_end else { return };
         let (scenario, _) = parse(self.labs, &join_lines(&self.best));
-        let done = scenario.statements.iter().filter_map(|statement| match statement.when {
-            When::At(at) => Some(at),
-            When::Start | When::Every { .. } | When::On { .. } => None,
-        });
-        let earliest = done.max().unwrap_or(Time::ZERO).max(decided);
+        let statement_times =
+            scenario.statements.iter().filter_map(|statement| match statement.when {
+                When::At(at) => Some(at),
+                When::Start | When::Every { .. } | When::On { .. } => None,
+            });
+        let earliest = statement_times.max().unwrap_or(Time::ZERO).max(decided);
         let slack = ended.since(earliest).0;
-        let end = (earliest.0 + slack / 8 * eighths) / 1_000 + 1;
-        if end * 1_000 >= ended.0 {
+        let end_ms = (earliest.0 + slack / 8 * eighths) / 1_000 + 1;
+        if end_ms * 1_000 >= ended.0 {
             return;
         }
         let is_end = |line: &&String| line.split_whitespace().next() == Some("end");
         let mut text: Vec<String> =
             self.best.iter().filter(|line| !is_end(line)).cloned().collect();
-        text.push(format!("end      {end}ms"));
+        text.push(format!("end      {end_ms}ms"));
         if self.reproduces_failure(&text) {
             self.accept(text);
         } else if eighths < 4 {
@@ -233,11 +237,11 @@ impl Shrinker {
             return;
         }
         self.stage = Stage::Numbers { line, word: word + 1 };
-        let counts = words.get(word + 1).map(|next| next.trim_end_matches(','));
-        let counted = matches!(counts, Some("nodes" | "clients" | "keys"))
+        let next_word = words.get(word + 1).map(|next| next.trim_end_matches(','));
+        let is_count = matches!(next_word, Some("nodes" | "clients" | "keys"))
             || word > 0 && words[word - 1] == "of";
         let Ok(number) = words[word].trim_end_matches(',').parse::<u32>() else { return };
-        if !counted || number <= 1 || PRESERVED_KEYWORDS.contains(&words[0]) {
+        if !is_count || number <= 1 || PRESERVED_KEYWORDS.contains(&words[0]) {
             return;
         }
         let comma = if words[word].ends_with(',') { "," } else { "" };
@@ -245,18 +249,18 @@ impl Shrinker {
             if smaller >= number {
                 break;
             }
-            let with: Vec<String> = words
+            let new_words: Vec<String> = words
                 .iter()
                 .enumerate()
-                .map(|(at, old)| match at == word {
+                .map(|(index, old)| match index == word {
                     true => format!("{smaller}{comma}"),
                     false => old.to_string(),
                 })
                 .collect();
-            let mut all = self.best.clone();
-            all[line] = with.join(" ");
-            if self.reproduces_failure(&all) {
-                self.accept(all);
+            let mut candidate = self.best.clone();
+            candidate[line] = new_words.join(" ");
+            if self.reproduces_failure(&candidate) {
+                self.accept(candidate);
                 break;
             }
         }
@@ -268,9 +272,9 @@ impl Shrinker {
         let text = join_lines(lines);
         let session = Session::open_with(self.labs, &text, self.files.clone());
         // Reject candidates with errors or new warnings.
-        let first = self.failure.clone();
+        let original = self.failure.clone();
         let known = |message: &String| {
-            first.as_ref().is_none_or(|signature| signature.diagnostics.contains(message))
+            original.as_ref().is_none_or(|signature| signature.diagnostics.contains(message))
         };
         let mut diagnostics = session.diagnostics().into_iter();
         if diagnostics.any(|diagnostic| !diagnostic.is_warning || !known(&diagnostic.message)) {
@@ -279,26 +283,26 @@ impl Shrinker {
         let mut session = session;
         let outage = OutageSeverity::worst_in_run(&mut session);
         let verdicts = session.verdicts();
-        let of = |number: &usize| verdicts[*number].text == self.expectation;
-        let Some(number) = (0..verdicts.len()).find(of) else { return false };
+        let is_target = |number: &usize| verdicts[*number].text == self.expectation;
+        let Some(number) = (0..verdicts.len()).find(is_target) else { return false };
         if verdicts[number].holds != Some(false) {
             return false;
         }
         let mut failure = FailureSignature::new(&session, &verdicts, number, outage);
-        match first {
+        match original {
             None => {
                 failure.caused_by_faults = self.holds_without_faults(lines);
                 self.failure = Some(failure);
             }
-            Some(first) => {
-                if !first.is_preserved_by(&failure)
-                    || first.caused_by_faults && !self.holds_without_faults(lines)
+            Some(original) => {
+                if !original.is_preserved_by(&failure)
+                    || original.caused_by_faults && !self.holds_without_faults(lines)
                 {
                     return false;
                 }
             }
         }
-        self.decided = verdicts[number].at.map(|at| (at, session.end()));
+        self.decision_and_end = verdicts[number].at.map(|at| (at, session.end()));
         true
     }
 
@@ -330,13 +334,13 @@ fn run(mut session: Session) -> Session {
 /// The source without planted bugs and timed faults.
 fn without_faults(labs: Registry, lines: &[String]) -> String {
     let (scenario, _) = parse(labs, &join_lines(lines));
-    let harmless = |command: &Command| {
+    let is_non_fault = |command: &Command| {
         matches!(
             command,
-            Command::Get(..)
-                | Command::Put(..)
-                | Command::Delete(..)
-                | Command::Batch(..)
+            Command::Get { .. }
+                | Command::Put { .. }
+                | Command::Delete { .. }
+                | Command::Batch { .. }
                 | Command::Traffic(_)
                 | Command::StopTraffic(_)
                 | Command::Explain(..)
@@ -346,7 +350,7 @@ fn without_faults(labs: Registry, lines: &[String]) -> String {
     };
     let timed = scenario.statements.iter().filter(|statement| statement.when != When::Start);
     let removed: Vec<u32> =
-        timed.filter(|statement| !harmless(&statement.command)).map(|it| it.line).collect();
+        timed.filter(|statement| !is_non_fault(&statement.command)).map(|it| it.line).collect();
     let retained = (1..).zip(lines).filter(|(number, line)| {
         !removed.contains(number) && line.split_whitespace().next() != Some("bug")
     });
@@ -359,5 +363,7 @@ fn recovery_lines(labs: Registry, lines: &[String]) -> BTreeMap<usize, Vec<usize
     let (scenario, _) = parse(labs, &join_lines(lines));
     let to_index = |line: u32| (line as usize).saturating_sub(1);
     let found = recovery::recoveries(&scenario).into_iter();
-    found.map(|(line, of)| (to_index(line), of.into_iter().map(to_index).collect())).collect()
+    found
+        .map(|(line, faults)| (to_index(line), faults.into_iter().map(to_index).collect()))
+        .collect()
 }

@@ -1,12 +1,12 @@
 //! Builds view models from the current state of a run.
 
-use super::fact::{
+use super::run::Run;
+use super::script::Script;
+use super::view_model::{
     CaptionView, ClusterSnapshot, InFlightMessageView, MAX_LISTED_MESSAGES, MemberStatus,
     MessagePathView, NetworkPartitionView, NodeSnapshot, RingKeyView, RingPointView, Role,
     Snapshot,
 };
-use super::run::Run;
-use super::script::Script;
 use crate::lab::{PlacementView, Process};
 use crate::scenario::ClusterSpec;
 use alloc::collections::BTreeMap;
@@ -21,19 +21,21 @@ use shardlab_sim::{InFlightMessage, NodeSelector, PowerState};
 
 #[must_use]
 pub fn snapshot(run: &Run, script: &Script) -> Snapshot {
-    let (flights, flight_count) = in_flight_views(run);
+    let (messages, in_flight_count) = in_flight_views(run);
     let clusters = (0..).zip(run.clusters.iter());
-    let maps = clusters.map(|(index, built)| built.placement_view(&run.world, &run.nodes, index));
+    let maps = clusters.map(|(index, state)| state.placement_view(&run.world, &run.nodes, index));
     let maps: Vec<Option<PlacementView>> = maps.collect();
     Snapshot {
         now: run.now(),
         clusters: (0..)
             .zip(script.scenario.stores())
-            .map(|(at, spec)| cluster(run, at, spec, maps.get(at).and_then(Option::as_ref)))
+            .map(|(index, spec)| {
+                cluster(run, index, spec, maps.get(index).and_then(Option::as_ref))
+            })
             .collect(),
         nodes: nodes(run, &maps),
-        in_flight: flights,
-        in_flight_count: flight_count,
+        in_flight: messages,
+        in_flight_count: in_flight_count,
         streams: maps.into_iter().flatten().flat_map(|map| map.streams).collect(),
         partitions: partitions(run),
         caption: run
@@ -45,7 +47,7 @@ pub fn snapshot(run: &Run, script: &Script) -> Snapshot {
 
 fn cluster(
     run: &Run,
-    at: usize,
+    index: usize,
     spec: &ClusterSpec,
     map: Option<&PlacementView>,
 ) -> ClusterSnapshot {
@@ -53,7 +55,7 @@ fn cluster(
         Strategy::Ring { vnodes, .. } | Strategy::Bounded { vnodes, .. } => *vnodes,
         _ => 0,
     };
-    let ledger = &run.metrics.clusters()[at].common.ledger;
+    let ledger = &run.metrics.clusters()[index].common.ledger;
     let points = map.map_or(&[][..], |map| &map.points);
     let activity = map.and_then(|map| {
         map.activity.clone().or_else(|| describe_down_nodes(run, map.members.keys().copied()))
@@ -91,34 +93,34 @@ fn describe_down_nodes(run: &Run, nodes: impl Iterator<Item = NodeId>) -> Option
 }
 
 fn nodes(run: &Run, maps: &[Option<PlacementView>]) -> Vec<NodeSnapshot> {
-    let cost = |id: NodeId| run.world.load(id).map_or(0, |load| load.message.0);
+    let cost = |id: NodeId| run.world.cpu_load(id).map_or(0, |load| load.per_message.0);
     // The lowest per-message cost among each cluster's storage nodes.
     let mut min_cost = alloc::vec![u64::MAX; run.clusters.len()];
-    for (number, actor) in (0..).zip(run.nodes.all()) {
+    for (number, entry) in (0..).zip(run.nodes.all()) {
         if let (Role::Storage | Role::Replica, Some(min_cost)) =
-            (actor.role, min_cost.get_mut(actor.cluster))
+            (entry.role, min_cost.get_mut(entry.cluster))
         {
             *min_cost = cost(NodeId(number)).min(*min_cost);
         }
     }
     (0..)
         .zip(run.nodes.all())
-        .map(|(number, actor)| {
+        .map(|(number, entry)| {
             let id = NodeId(number);
-            let map = maps.get(actor.cluster).and_then(Option::as_ref);
+            let map = maps.get(entry.cluster).and_then(Option::as_ref);
             let member = map.and_then(|map| map.members.get(&id));
-            let status = match (actor.role, map) {
+            let status = match (entry.role, map) {
                 // Without a placement map, every storage node is serving.
                 (Role::Storage, None) => MemberStatus::Serving,
                 _ => member.map_or(MemberStatus::NonMember, |member| member.status),
             };
-            let usage = run.metrics.clusters()[actor.cluster].common.ledger.usage(id);
-            let peer_cost = min_cost.get(actor.cluster).copied().unwrap_or(u64::MAX);
+            let usage = run.metrics.clusters()[entry.cluster].common.ledger.usage(id);
+            let peer_cost = min_cost.get(entry.cluster).copied().unwrap_or(u64::MAX);
             NodeSnapshot {
                 id,
-                name: actor.name.to_string(),
-                cluster: actor.cluster as u32,
-                role: actor.role,
+                name: entry.name.to_string(),
+                cluster: entry.cluster as u32,
+                role: entry.role,
                 power: run.world.power(id),
                 member_status: status,
                 may_leave: member.is_some_and(|member| member.may_leave),
@@ -126,10 +128,13 @@ fn nodes(run: &Run, maps: &[Option<PlacementView>]) -> Vec<NodeSnapshot> {
                 keys: usage.keys,
                 bytes: usage.bytes,
                 share: member.map_or(0, |member| member.share),
-                clock_error: run.world.clock(id).error(run.now()),
-                unsynced_writes: run.world.undurable_writes(id) as u32,
-                queue: run.world.load(id).map(|load| load.queue),
-                busy: run.world.load(id).map_or(0, |load| utilization(load.busy_time, run.now())),
+                clock_error: run.world.clock(id).wall_error_micros(run.now()),
+                unsynced_writes: run.world.non_durable_writes(id) as u32,
+                queue: run.world.cpu_load(id).map(|load| load.queue_len),
+                utilization: run
+                    .world
+                    .cpu_load(id)
+                    .map_or(0, |load| utilization(load.busy_time, run.now())),
                 fault_labels: fault_labels(run, id, cost(id), peer_cost),
                 slowed: run.world.network().slowdown(id) != 100,
                 badges: run.world.machine(id).map_or_else(Vec::new, |process| process.badges()),
@@ -144,25 +149,29 @@ fn nodes(run: &Run, maps: &[Option<PlacementView>]) -> Vec<NodeSnapshot> {
 fn fault_labels(run: &Run, node: NodeId, cost: u64, peer_cost: u64) -> Vec<String> {
     // Slowdown factors are in hundredths: 100 is normal speed.
     let relative_cost = cost.saturating_mul(100).checked_div(peer_cost).unwrap_or(0).max(100);
-    let costly = (cost > 0 && peer_cost == 0).then(|| format!("{} per message", Duration(cost)));
+    let cost_label =
+        (cost > 0 && peer_cost == 0).then(|| format!("{} per message", Duration(cost)));
     let disk = run.world.disk(node);
-    let slow = u64::from(run.world.slowdown(node)).saturating_mul(relative_cost) / 100;
-    let write_error = run.world.last_write_error(node).map(|why| match why {
+    let slowdown = u64::from(run.world.slowdown(node)).saturating_mul(relative_cost) / 100;
+    let write_error = run.world.last_write_error(node).map(|error| match error {
         WriteError::Full => String::from("disk full"),
         WriteError::Failed => String::from("disk failed"),
     });
-    let format_factor = |slow: u64, label: &str| {
-        (slow != 100).then(|| match slow % 100 {
-            0 => format!("{label} {}×", slow / 100),
-            rest => format!("{label} {}.{rest:02}×", slow / 100),
+    let format_factor = |slowdown: u64, label: &str| {
+        (slowdown != 100).then(|| match slowdown % 100 {
+            0 => format!("{label} {}×", slowdown / 100),
+            rest => format!("{label} {}.{rest:02}×", slowdown / 100),
         })
     };
     let links = format_factor(run.world.network().slowdown(node).into(), "links slow");
-    let slow = format_factor(slow, "slow");
-    let lies = disk.durability_lag.is_some().then(|| String::from("fsync lies"));
-    let fails =
+    let slowdown = format_factor(slowdown, "slow");
+    let fsync_label = disk.durability_lag.is_some().then(|| String::from("fsync lies"));
+    let error_label =
         (disk.failure_ppm > 0 && write_error.is_none()).then(|| String::from("disk errors"));
-    [write_error, lies, fails, costly, slow, links].into_iter().flatten().collect()
+    [write_error, fsync_label, error_label, cost_label, slowdown, links]
+        .into_iter()
+        .flatten()
+        .collect()
 }
 
 /// `span` as a share of the elapsed time, in millionths.
@@ -185,28 +194,28 @@ fn state(run: &Run, node: NodeId) -> Vec<(String, String)> {
 }
 
 fn in_flight_views(run: &Run) -> (Vec<InFlightMessageView>, u32) {
-    let (flights, count) = earliest_arrivals(run);
+    let (messages, count) = earliest_arrivals(run);
     let mut numbers: BTreeMap<(NodeId, NodeId), u32> = BTreeMap::new();
-    let flights = flights
+    let messages = messages
         .into_iter()
-        .map(|(flight, message)| {
-            let number = numbers.entry((flight.from, flight.to)).or_default();
+        .map(|(envelope, message)| {
+            let number = numbers.entry((envelope.from, envelope.to)).or_default();
             *number += 1;
             InFlightMessageView {
-                seq: flight.sent,
-                from: flight.from,
-                to: flight.to,
-                sent_at: flight.sent_at,
-                due: flight.due,
-                bytes: flight.bytes,
+                seq: envelope.send_seq,
+                from: envelope.from,
+                to: envelope.to,
+                sent_at: envelope.sent_at,
+                due: envelope.due,
+                bytes: envelope.bytes,
                 kind: message.kind(),
-                class: message.form(),
+                class: message.class(),
                 text: isolate_rtl(message.text(&run.nodes)),
                 number: *number,
             }
         })
         .collect();
-    (flights, count)
+    (messages, count)
 }
 
 /// The next `MAX_LISTED_MESSAGES` messages to arrive, and the total in flight.
@@ -214,7 +223,7 @@ fn earliest_arrivals(run: &Run) -> (Vec<(InFlightMessage, &<Process as Machine>:
     let all: Vec<_> = run.world.in_flight().collect();
     let indexed = all.iter().enumerate();
     let mut keys: Vec<(Time, u32, usize)> =
-        indexed.map(|(index, (flight, _))| (flight.due, flight.sent, index)).collect();
+        indexed.map(|(index, (envelope, _))| (envelope.due, envelope.send_seq, index)).collect();
     keys.sort();
     let soonest = keys.into_iter().take(MAX_LISTED_MESSAGES).map(|(.., index)| all[index]);
     (soonest.collect(), all.len() as u32)
@@ -224,12 +233,12 @@ fn earliest_arrivals(run: &Run) -> (Vec<(InFlightMessage, &<Process as Machine>:
 #[must_use]
 pub fn message_paths(run: &Run) -> Vec<MessagePathView> {
     let path =
-        |(flight, message): (InFlightMessage, &<Process as Machine>::Message)| MessagePathView {
-            from: flight.from,
-            to: flight.to,
-            sent_at: flight.sent_at,
-            due: flight.due,
-            class: message.form(),
+        |(envelope, message): (InFlightMessage, &<Process as Machine>::Message)| MessagePathView {
+            from: envelope.from,
+            to: envelope.to,
+            sent_at: envelope.sent_at,
+            due: envelope.due,
+            class: message.class(),
         };
     run.world.in_flight().take(MAX_LISTED_MESSAGES).map(path).collect()
 }

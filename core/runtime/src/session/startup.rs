@@ -37,16 +37,16 @@ pub struct Startup {
 #[derive(Clone, Debug)]
 enum Stage {
     /// Assigning the keys of this cluster to its nodes.
-    Assign(usize, LoadCursor, BTreeMap<NodeId, Vec<Item>>),
+    Assign { cluster: usize, cursor: LoadCursor, items: BTreeMap<NodeId, Vec<Item>> },
     /// Writing batches to disk, from this index on.
     Preload(usize),
     /// Observing the startup events: next event index and cascade count.
-    Observe(usize, u32),
+    Observe { next_event: usize, cascade_len: u32 },
 }
 
 impl Default for Stage {
     fn default() -> Self {
-        Self::Assign(0, LoadCursor::default(), BTreeMap::new())
+        Self::Assign { cluster: 0, cursor: LoadCursor::default(), items: BTreeMap::new() }
     }
 }
 
@@ -108,7 +108,7 @@ impl Startup {
         while *work > 0 {
             let before = *work;
             match &mut self.stage {
-                Stage::Assign(cluster, cursor, items) => {
+                Stage::Assign { cluster, cursor, items } => {
                     let Some(spec) = script.scenario.clusters.get(*cluster) else {
                         self.stage = Stage::Preload(0);
                         continue;
@@ -123,7 +123,7 @@ impl Startup {
                 }
                 Stage::Preload(next) => match self.loaded.get(*next) {
                     Some((node, batch)) => {
-                        let cluster_index = run.nodes.get(*node).map_or(0, |actor| actor.cluster);
+                        let cluster_index = run.nodes.get(*node).map_or(0, |entry| entry.cluster);
                         if let Some(spec) = script.scenario.cluster(cluster_index) {
                             run.world.preload(*node, |durable| spec.kind.preload(durable, batch));
                         }
@@ -132,18 +132,18 @@ impl Startup {
                     }
                     None => {
                         self.start_nodes(run, script, out);
-                        self.stage = Stage::Observe(0, 0);
+                        self.stage = Stage::Observe { next_event: 0, cascade_len: 0 };
                     }
                 },
-                Stage::Observe(at, cascade) => {
-                    let Some(event) = out.get(*at) else { return true };
+                Stage::Observe { next_event, cascade_len } => {
+                    let Some(event) = out.get(*next_event) else { return true };
                     let items = match &event.kind {
                         shardlab_sim::SimEventKind::Traced(TraceEvent::Script(
                             ScriptEvent::Loaded(batch),
                         )) => batch.items.len() as u64,
                         _ => 0,
                     };
-                    run.observe_event(script, out, at, cascade);
+                    run.observe_event(script, out, next_event, cascade_len);
                     *work = work.saturating_sub(COST_PER_ITEM * (items + 1));
                 }
             }

@@ -8,7 +8,7 @@ use crate::scenario::vary::variants;
 use alloc::rc::Rc;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
-use shardlab_base::text::quantity::quantity;
+use shardlab_base::text::quantity::parse_quantity;
 
 /// Runs each variant to completion, incrementally.
 #[derive(Clone, Debug)]
@@ -84,7 +84,7 @@ impl ParameterSweep {
         if !session.compute_without_checkpoints(max_events) {
             return None;
         }
-        let amount = quantity(value).map(|quantity| {
+        let amount = parse_quantity(value).map(|quantity| {
             let scale =
                 if quantity.unit == shardlab_base::text::quantity::Unit::Time { 1.0 } else { 1e6 };
             quantity.millionths as f64 / scale

@@ -1,6 +1,6 @@
 //! Derives leadership intervals from the trace.
 
-use super::fact::LeaderTermView;
+use super::view_model::LeaderTermView;
 use crate::lab::{LeadershipChange, Process};
 use alloc::vec::Vec;
 use shardlab_base::{NodeId, NodeTable, Time};
@@ -28,15 +28,15 @@ impl LeaderTerms {
     pub(super) fn record_event(&mut self, event: &Event<Process>, nodes: &NodeTable) -> bool {
         let position = (event.seq, event.at);
         match &event.kind {
-            SimEventKind::Traced(note) => {
-                let Some(change) = note.leadership_change() else { return false };
+            SimEventKind::Traced(traced) => {
+                let Some(change) = traced.leadership_change() else { return false };
                 let ended = self.end(event.node, position);
-                if let (LeadershipChange::Elected(term), Some(actor)) =
+                if let (LeadershipChange::Elected(term), Some(entry)) =
                     (change, nodes.get(event.node))
                     && self.0.len() < MAX_TERMS
                 {
                     self.0.push(Term {
-                        cluster: actor.cluster,
+                        cluster: entry.cluster,
                         term,
                         leader: event.node,
                         began: position,

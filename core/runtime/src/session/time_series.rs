@@ -3,9 +3,9 @@
 //! Derived from the trace lazily and incrementally, so runs without charts pay nothing.
 
 use super::Session;
-use super::fact::{ClusterLoadView, FaultInterval, LatencyView, LoadCell, Role};
 use super::fault_intervals::FaultTracker;
 use super::run::Run;
+use super::view_model::{ClusterLoadView, FaultInterval, LatencyView, LoadCell, Role};
 use crate::client::{ClientEvent, OpKind};
 use crate::lab::{AttemptOutcome, Process, TraceEvent};
 use crate::metric::Histogram;
@@ -73,14 +73,14 @@ impl TimeSeries {
                         cell.bytes += u64::from(*bytes);
                     }
                 }
-                SimEventKind::Traced(note) => {
+                SimEventKind::Traced(traced) => {
                     let Some(entry) = run.nodes.get(event.node) else { continue };
                     let cluster = get_or_grow(&mut self.clusters, entry.cluster);
-                    let latency = match note {
-                        TraceEvent::Client(note) => {
-                            cluster.record_event(event.node, event.at, index, note)
+                    let latency = match traced {
+                        TraceEvent::Client(traced) => {
+                            cluster.record_event(event.node, event.at, index, traced)
                         }
-                        note => note
+                        traced => traced
                             .attempt_outcome()
                             .and_then(|attempt| cluster.record_outcome(event.at, index, attempt)),
                     };
@@ -139,15 +139,16 @@ impl ClusterLatency {
     ) -> Option<Duration> {
         match event {
             ClientEvent::Invoked(invocation) => {
-                let due = Time(now.0.saturating_sub(invocation.queue_time.0));
-                self.pending.insert((client, invocation.op), (due, invocation.verb, false));
+                let scheduled_at = Time(now.0.saturating_sub(invocation.queue_time.0));
+                self.pending
+                    .insert((client, invocation.op), (scheduled_at, invocation.kind, false));
                 None
             }
             ClientEvent::Completed { op, outcome } => {
-                let (due, verb, retried) = self.pending.remove(&(client, *op))?;
-                let attempt = match outcome.is_failure(verb) {
+                let (scheduled_at, kind, retried) = self.pending.remove(&(client, *op))?;
+                let attempt = match outcome.is_failure(kind) {
                     true => AttemptOutcome::Failed,
-                    false => AttemptOutcome::Succeeded(now.since(due)),
+                    false => AttemptOutcome::Succeeded(now.since(scheduled_at)),
                 };
                 self.retried +=
                     u64::from(retried && matches!(attempt, AttemptOutcome::Succeeded(_)));
@@ -168,9 +169,9 @@ impl ClusterLatency {
     /// rather than server speed.
     fn dominant_timeout(&self, timeout: Duration) -> Option<Duration> {
         let p99 = self.overall.quantile(990);
-        let near =
+        let is_near_timeout =
             p99 >= timeout && p99.0 <= timeout.0.saturating_add(timeout.0 / TIMEOUT_MARGIN_DIVISOR);
-        (near && self.retried * 100 >= self.overall.total()).then_some(timeout)
+        (is_near_timeout && self.retried * 100 >= self.overall.total()).then_some(timeout)
     }
 }
 
@@ -186,15 +187,17 @@ impl Session {
         let count = |predicate: fn(&Command) -> bool| {
             scenario.statements.iter().filter(|statement| predicate(&statement.command)).count()
         };
-        let captions = count(|what| matches!(what, Command::Say(_)));
-        let has_traffic = count(|what| matches!(what, Command::Traffic(_))) > 0;
+        let captions = count(|command| matches!(command, Command::Say(_)));
+        let has_traffic = count(|command| matches!(command, Command::Traffic(_))) > 0;
         let measured = has_traffic || scenario.stores().all(|spec| spec.kind.lab().is_precomputed);
-        let is_alone = scenario.clusters.len() == 1;
-        let busy = scenario
+        let is_only_cluster = scenario.clusters.len() == 1;
+        let metrics_first = scenario
             .clusters
             .iter()
-            .any(|spec| spec.kind.capabilities().shows_metrics_first(is_alone));
-        scenario.vary.is_some() || busy || scenario.stores().count() > captions.max(1) && measured
+            .any(|spec| spec.kind.capabilities().shows_metrics_first(is_only_cluster));
+        scenario.vary.is_some()
+            || metrics_first
+            || scenario.stores().count() > captions.max(1) && measured
     }
 
     /// Reads up to `max_events` events into the chart data. Returns true once caught up with the
@@ -211,24 +214,27 @@ impl Session {
         let clusters = names.zip(&self.time_series.clusters).enumerate();
         let timeout =
             |cluster| self.script.scenario.cluster(cluster).map(|spec| spec.common.timeout.0);
-        let active =
-            clusters.filter(|(_, (_, it))| it.overall.total() > 0 || !it.failed.is_empty());
+        let active = clusters
+            .filter(|(_, (_, latency))| latency.overall.total() > 0 || !latency.failed.is_empty());
         let (frontier, complete_buckets) =
             (self.timeline.frontier(), self.time_series.complete_buckets);
         let source = self.metric_source(frontier);
-        let to_view = |(cluster, (name, it)): (usize, (&str, &ClusterLatency))| LatencyView {
+        let to_view = |(cluster, (name, latency)): (usize, (&str, &ClusterLatency))| LatencyView {
             cluster,
             name: name.to_string(),
             bucket_width: Duration(self.time_series.bucket_micros),
-            percentiles: padded(it.buckets.iter().map(percentiles).collect(), complete_buckets),
-            completed: padded(
-                it.buckets.iter().map(|bucket| bucket.total() as u32).collect(),
+            percentiles: padded(
+                latency.buckets.iter().map(percentiles).collect(),
                 complete_buckets,
             ),
-            failed: padded(it.failed.clone(), complete_buckets),
+            completed: padded(
+                latency.buckets.iter().map(|bucket| bucket.total() as u32).collect(),
+                complete_buckets,
+            ),
+            failed: padded(latency.failed.clone(), complete_buckets),
             overdue: source.overdue(cluster),
-            cdf: it.overall.cumulative_counts().collect(),
-            client_timeout: timeout(cluster).and_then(|timeout| it.dominant_timeout(timeout)),
+            cdf: latency.overall.cumulative_counts().collect(),
+            client_timeout: timeout(cluster).and_then(|timeout| latency.dominant_timeout(timeout)),
             closed_loop: self.script.scenario.is_closed_loop(name),
         };
         active.map(to_view).collect()
@@ -248,8 +254,8 @@ impl Session {
         let names = self.script.scenario.cluster_names().enumerate();
         let node_loads = |cluster: usize| {
             let entries = (0..).zip(nodes.all());
-            let storage_nodes = entries.filter(move |(_, it)| {
-                it.cluster == cluster && matches!(it.role, Role::Storage | Role::Replica)
+            let storage_nodes = entries.filter(move |(_, entry)| {
+                entry.cluster == cluster && matches!(entry.role, Role::Storage | Role::Replica)
             });
             let load = |node: u32| {
                 let mut cells =
@@ -262,7 +268,7 @@ impl Session {
                 cells
             };
             storage_nodes
-                .map(move |(node, it)| (it.short_name.to_string(), load(node)))
+                .map(move |(node, entry)| (entry.short_name.to_string(), load(node)))
                 .collect::<Vec<_>>()
         };
         let views = names.map(|(cluster, name)| ClusterLoadView {

@@ -1,11 +1,11 @@
 //! The computed part of a run: its trace, timeline markers and checkpoints.
 
 use super::describe::{event_view, format_link_rule, format_partition};
-use super::fact::{EventView, MarkerView, OperationBar, TimelineLane, TimelineLanes};
 use super::run::Run;
 use super::script::Script;
 use super::startup::Startup;
 use super::terms::LeaderTerms;
+use super::view_model::{EventView, MarkerView, OperationBar, TimelineLane, TimelineLanes};
 use crate::lab::{Alert, Process, ScriptEvent, TraceEvent};
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -56,13 +56,13 @@ struct Markers {
     /// The first start event of each node.
     started: Vec<(NodeId, u32)>,
     faults: Vec<MarkerView>,
-    notes: Vec<MarkerView>,
+    protocol_events: Vec<MarkerView>,
     captions: Vec<MarkerView>,
     /// Rejected administrative commands.
     rejections: Vec<MarkerView>,
     /// Descriptions of network events. The events carry only a partition or rule ID, which cannot
     /// be resolved after it is removed.
-    links: Vec<(u32, String)>,
+    network_descriptions: Vec<(u32, String)>,
     terms: LeaderTerms,
 }
 
@@ -292,7 +292,7 @@ impl Timeline {
     /// Evicts the checkpoint whose removal leaves the smallest gap.
     fn evict_checkpoint(&mut self) {
         let gaps =
-            self.checkpoints.windows(3).map(|three| three[2].progress() - three[0].progress());
+            self.checkpoints.windows(3).map(|window| window[2].progress() - window[0].progress());
         let shortest = (1..).zip(gaps).min_by_key(|(_, gap)| *gap);
         if let Some((index, _)) = shortest {
             self.checkpoints.remove(index);
@@ -311,7 +311,7 @@ impl Timeline {
     #[must_use]
     pub fn describe_event(&self, event: &Event<Process>) -> EventView {
         let view = event_view(event, &self.frontier.nodes);
-        match self.markers.links_at(event.seq) {
+        match self.markers.network_description(event.seq) {
             Some(text) => EventView { text: isolate_rtl(text.into()), ..view },
             None => view,
         }
@@ -342,9 +342,10 @@ impl Timeline {
         }
         let retained = self.checkpoints.partition_point(|run| run.now() < time).max(1);
         self.checkpoints.truncate(retained);
-        let is_known = view.now() < time && view.world.seq() <= self.frontier.world.seq();
+        let is_view_valid = view.now() < time && view.world.seq() <= self.frontier.world.seq();
         let is_further = view.world.seq() > self.checkpoints[retained - 1].world.seq();
-        if is_known && is_further && view.ended.is_none() && view.prepare_progress().is_none() {
+        if is_view_valid && is_further && view.ended.is_none() && view.prepare_progress().is_none()
+        {
             if retained >= MAX_HEAVY_CHECKPOINTS {
                 self.evict_checkpoint();
             }
@@ -365,14 +366,14 @@ impl Timeline {
         let buckets = crate::metric::series::SERIES_BUCKETS as usize;
         let mut operations = alloc::vec![OperationBar::default(); buckets];
         let mut bucket_width = Duration::ZERO;
-        let mut notes = self.markers.notes.clone();
+        let mut protocol_events = self.markers.protocol_events.clone();
         for (cluster, metrics) in self.frontier.metrics.clusters().iter().enumerate() {
             let name = self.frontier.nodes.cluster_name(cluster);
-            for Alert { at, text, is_resolved } in metrics.lab.alerts(self.frontier.now())
-            {
+            for Alert { at, text, is_resolved } in metrics.lab.alerts(self.frontier.now()) {
                 let text = if name.is_empty() { text } else { alloc::format!("{name}: {text}") };
-                let index = notes.partition_point(|marker| marker.at <= at);
-                notes.insert(index, MarkerView { at, seq: None, text, is_recovery: is_resolved });
+                let index = protocol_events.partition_point(|marker| marker.at <= at);
+                protocol_events
+                    .insert(index, MarkerView { at, seq: None, text, is_recovery: is_resolved });
             }
             bucket_width = metrics.common.series.bucket_width();
             for (bar, bucket) in operations.iter_mut().zip(metrics.common.series.buckets()) {
@@ -382,7 +383,7 @@ impl Timeline {
         }
         TimelineLanes {
             faults: self.markers.faults.clone(),
-            notes,
+            protocol_events,
             captions: self.markers.captions.clone(),
             terms: self.markers.terms.to_views(&self.frontier.nodes),
             operations,
@@ -400,10 +401,10 @@ impl Timeline {
     /// The latest fault, trace event or caption marker at or before `time`.
     #[must_use]
     pub fn last_marker(&self, time: Time) -> Option<&MarkerView> {
-        let lanes = [&self.markers.faults, &self.markers.notes, &self.markers.captions];
+        let lanes = [&self.markers.faults, &self.markers.protocol_events, &self.markers.captions];
         let last = lanes.into_iter().filter_map(|lane| {
             let end = lane.partition_point(|marker| marker.at <= time);
-            end.checked_sub(1).map(|at| &lane[at])
+            end.checked_sub(1).map(|index| &lane[index])
         });
         last.max_by_key(|marker| marker.seq)
     }
@@ -414,31 +415,33 @@ impl Markers {
     fn record_event(&mut self, event: &Event<Process>, run: &Run) {
         let lost_leadership = self.terms.record_event(event, &run.nodes);
         let network = run.world.network();
-        let links = match &event.kind {
-            SimEventKind::Fault(Fault::Partitioned { number }) => {
-                network.partition(*number).map(|cut| format_partition(cut, &run.nodes))
-            }
-            SimEventKind::Fault(Fault::Network { rule }) => {
-                network.rule(rule.0).map(|rule| format_link_rule(rule, &run.nodes))
+        let description = match &event.kind {
+            SimEventKind::Fault(Fault::Partitioned { partition_index }) => network
+                .partition(*partition_index)
+                .map(|partition| format_partition(partition, &run.nodes)),
+            SimEventKind::Fault(Fault::LinkRuleAdded { rule_index }) => {
+                network.rule(rule_index.0).map(|rule| format_link_rule(rule, &run.nodes))
             }
             _ => None,
         };
-        if let Some(text) = links.filter(|_| self.links.len() < MAX_MARKERS) {
-            self.links.push((event.seq, text));
+        if let Some(text) = description.filter(|_| self.network_descriptions.len() < MAX_MARKERS) {
+            self.network_descriptions.push((event.seq, text));
         }
         let hidden = match &event.kind {
             // Initial settings are not faults.
             SimEventKind::Fault(
-                Fault::Network { .. } | Fault::Disk { .. } | Fault::NodeCost { .. },
+                Fault::LinkRuleAdded { .. }
+                | Fault::DiskChanged { .. }
+                | Fault::NodeCostChanged { .. },
             ) => event.at == Time::ZERO,
             // A first start is a join, which has its own trace event.
             SimEventKind::Fault(Fault::Started) => self.record_first_start(event.node, event.seq),
             SimEventKind::Fault(_) => false,
-            SimEventKind::Traced(note) => match note.mark() {
+            SimEventKind::Traced(traced) => match traced.marker() {
                 TimelineMarker::Hidden => true,
-                TimelineMarker::Plain
-                | TimelineMarker::WithNode
-                | TimelineMarker::Rejected => false,
+                TimelineMarker::Plain | TimelineMarker::WithNode | TimelineMarker::Rejected => {
+                    false
+                }
                 TimelineMarker::IfWasLeader => !lost_leadership,
             },
             SimEventKind::Sent { .. }
@@ -457,36 +460,41 @@ impl Markers {
             TimelineLane::Fault if event.node != NodeId::WORLD => {
                 alloc::format!("{} {}", view.node_name, view.text)
             }
-            TimelineLane::Fault => self.links_at(event.seq).map_or(view.text, String::from),
+            TimelineLane::Fault => {
+                self.network_description(event.seq).map_or(view.text, String::from)
+            }
             TimelineLane::Protocol | TimelineLane::Operation | TimelineLane::Network => {
                 match &event.kind {
-                    SimEventKind::Traced(note) => match note.mark() {
+                    SimEventKind::Traced(traced) => match traced.marker() {
                         TimelineMarker::WithNode
                         | TimelineMarker::Rejected
                         | TimelineMarker::IfWasLeader => {
-                            let no_more = if lost_leadership { "steps down: " } else { "" };
-                            alloc::format!("{} {no_more}{}", view.node_name, view.text)
+                            let prefix = if lost_leadership { "steps down: " } else { "" };
+                            alloc::format!("{} {prefix}{}", view.node_name, view.text)
                         }
-                        TimelineMarker::Hidden | TimelineMarker::Plain => note.describe(&run.nodes).marker_label.unwrap_or(view.text),
+                        TimelineMarker::Hidden | TimelineMarker::Plain => {
+                            traced.describe(&run.nodes).marker_label.unwrap_or(view.text)
+                        }
                     },
                     _ => view.text,
                 }
             }
         };
-        let mends = match event.kind {
+        let is_recovery = match event.kind {
             SimEventKind::Fault(Fault::Started | Fault::Resumed | Fault::Healed) => true,
             SimEventKind::Fault(
-                Fault::NodeCost { before, after } | Fault::Disk { before, after },
+                Fault::NodeCostChanged { before, after } | Fault::DiskChanged { before, after },
             ) => after.0 < before.0,
-            SimEventKind::Fault(Fault::Network { rule }) => {
-                let as_before =
-                    shardlab_sim::LinkChange { slowdown: Some(100), ..Default::default() };
-                network.rule(rule.0).is_some_and(|(rule, _)| rule.change == as_before)
+            SimEventKind::Fault(Fault::LinkRuleAdded { rule_index }) => {
+                let normal_speed =
+                    shardlab_sim::LinkChange { slowdown_percent: Some(100), ..Default::default() };
+                network.rule(rule_index.0).is_some_and(|(rule, _)| rule.change == normal_speed)
             }
             _ => false,
         };
-        let marker = MarkerView { at: view.at, seq: Some(view.seq), text, is_recovery: mends };
-        let rejected = matches!(&event.kind, SimEventKind::Traced(note) if note.mark() == TimelineMarker::Rejected);
+        let marker =
+            MarkerView { at: view.at, seq: Some(view.seq), text, is_recovery: is_recovery };
+        let rejected = matches!(&event.kind, SimEventKind::Traced(traced) if traced.marker() == TimelineMarker::Rejected);
         if rejected && self.rejections.len() < MAX_MARKERS {
             self.rejections.push(marker.clone());
         }
@@ -495,7 +503,7 @@ impl Markers {
                 &mut self.captions
             }
             (_, TimelineLane::Fault) => &mut self.faults,
-            _ => &mut self.notes,
+            _ => &mut self.protocol_events,
         };
         if lane.len() < MAX_MARKERS {
             lane.push(marker);
@@ -503,9 +511,9 @@ impl Markers {
     }
 
     /// The saved description of network event `seq`.
-    fn links_at(&self, seq: u32) -> Option<&str> {
-        let index = self.links.binary_search_by_key(&seq, |(seq, _)| *seq).ok()?;
-        Some(&self.links[index].1)
+    fn network_description(&self, seq: u32) -> Option<&str> {
+        let index = self.network_descriptions.binary_search_by_key(&seq, |(seq, _)| *seq).ok()?;
+        Some(&self.network_descriptions[index].1)
     }
 
     /// Returns true if the node has not started before.
@@ -519,9 +527,9 @@ impl Markers {
 
     fn truncate(&mut self, len: u32) {
         self.started.retain(|(_, seq)| *seq < len);
-        self.links.retain(|(seq, _)| *seq < len);
-        let Self { faults, notes, captions, rejections, .. } = self;
-        for lane in [faults, notes, captions, rejections] {
+        self.network_descriptions.retain(|(seq, _)| *seq < len);
+        let Self { faults, protocol_events, captions, rejections, .. } = self;
+        for lane in [faults, protocol_events, captions, rejections] {
             lane.retain(|marker| marker.seq.is_some_and(|seq| seq < len));
         }
         self.terms.truncate(len);

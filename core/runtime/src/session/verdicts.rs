@@ -1,9 +1,9 @@
 //! A session's verdicts and checked client histories.
 
-use super::fact::{Outcome, VerdictBasis};
 use super::history::{CheckedHistory, HistoryChecker};
 use super::metric_source::MetricSource;
 use super::run::Run;
+use super::view_model::{Outcome, VerdictBasis};
 use super::{OperationHistoryView, Session, Verdict, history};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
@@ -17,7 +17,7 @@ impl Verdict {
         match self.holds {
             _ if self.is_untested() => Outcome::Untested,
             _ if self.is_undecided() => Outcome::Undecided,
-            Some(true) if self.negated => Outcome::Caught,
+            Some(true) if self.negated => Outcome::ExpectedViolation,
             Some(true) => Outcome::Held,
             Some(false) | None => Outcome::Failed,
         }
@@ -33,7 +33,7 @@ impl Verdict {
     /// pass nor a failure.
     #[must_use]
     pub fn is_undecided(&self) -> bool {
-        self.holds.is_none() || self.basis == VerdictBasis::Budget
+        self.holds.is_none() || self.basis == VerdictBasis::BudgetExhausted
     }
 }
 

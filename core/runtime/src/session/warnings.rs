@@ -8,7 +8,7 @@ use super::Session;
 use super::metric_source::DisplayUnit;
 use super::name::resolve_prefix;
 use crate::lab::CommandGoal;
-use crate::scenario::check::{leader_of, referenced_names};
+use crate::scenario::check::{leader_qualifier, referenced_names};
 use crate::scenario::replica_groups::misuse_warning;
 use crate::scenario::{Assertion, Command, Diagnostic, Expected, Statement, When};
 use alloc::format;
@@ -55,7 +55,7 @@ impl Session {
                 continue;
             };
             let mut parts = expectation.text.split([' ', '.']).rev();
-            let is_share = |word: &str| word.ends_with('%') || word.ends_with("ppm");
+            let is_share = |token: &str| token.ends_with('%') || token.ends_with("ppm");
             let bound = match expected {
                 Expected::Metric(_) => continue,
                 Expected::Number(bound) | Expected::Range(_, bound) => *bound,
@@ -63,11 +63,12 @@ impl Session {
             let number = source.evaluate(metric);
             if !parts.any(is_share) {
                 // A share of 200% or more is almost certainly a missing `%`.
-                if number.is_some_and(|it| it.unit == DisplayUnit::Share) && bound >= 2_000_000 {
-                    let (word, bound) = (&metric.keyword, bound / 1_000_000);
-                    let message =
-                        format!("`{word}` is a fraction, so {bound} means {bound}00%; did you \
-                         mean `{bound}%`?");
+                if number.is_some_and(|it| it.unit == DisplayUnit::Percent) && bound >= 2_000_000 {
+                    let (keyword, bound) = (&metric.keyword, bound / 1_000_000);
+                    let message = format!(
+                        "`{keyword}` is a fraction, so {bound} means {bound}00%; did you \
+                         mean `{bound}%`?"
+                    );
                     push_warning(
                         warnings,
                         (expectation.span, self.line_of(expectation.span)),
@@ -76,17 +77,17 @@ impl Session {
                 }
                 continue;
             }
-            let what = match number.map(|number| number.unit) {
+            let quantity = match number.map(|number| number.unit) {
                 Some(DisplayUnit::Count) => "a count",
                 Some(DisplayUnit::Bytes) => "a number of bytes",
                 Some(DisplayUnit::Rate) => "a rate",
-                Some(DisplayUnit::Share | DisplayUnit::Ratio | DisplayUnit::Time) | None => {
+                Some(DisplayUnit::Percent | DisplayUnit::Ratio | DisplayUnit::Time) | None => {
                     continue;
                 }
             };
-            let word = &metric.keyword;
+            let keyword = &metric.keyword;
             let message = format!(
-                "`{word}` is {what}, not a fraction, so 100% means 1; write the bound without `%`"
+                "`{keyword}` is {quantity}, not a fraction, so 100% means 1; write the bound without `%`"
             );
             push_warning(warnings, (expectation.span, self.line_of(expectation.span)), message);
         }
@@ -96,23 +97,24 @@ impl Session {
     fn warn_no_ops(&self, warnings: &mut Vec<Diagnostic>) {
         let statements = &self.script.scenario.statements;
         let nemeses = self.nemesis_lines();
-        let tally = self.timeline.frontier().execution_counts(&self.script);
+        let counts = self.timeline.frontier().execution_counts(&self.script);
         // (line, keyword, executions, no-ops, representative statement)
         let mut kinds: Vec<(u32, &'static str, u32, u32, &Statement)> = Vec::new();
-        for (statement, (executions, no_ops)) in statements.iter().zip(tally) {
+        for (statement, (executions, no_ops)) in statements.iter().zip(counts) {
             let from_nemesis = nemeses.contains(&statement.line);
-            let Some(word) = no_op_keyword(&statement.command, from_nemesis) else { continue };
-            let same = kinds
+            let Some(keyword) = no_op_keyword(&statement.command, from_nemesis) else { continue };
+            let existing = kinds
                 .iter_mut()
-                .find(|(line, other, ..)| (*line, *other) == (statement.line, word));
-            match same {
-                Some((_, _, all, total_no_ops, _)) => {
-                    (*all, *total_no_ops) = (*all + executions, *total_no_ops + no_ops);
+                .find(|(line, other, ..)| (*line, *other) == (statement.line, keyword));
+            match existing {
+                Some((_, _, total_executions, total_no_ops, _)) => {
+                    (*total_executions, *total_no_ops) =
+                        (*total_executions + executions, *total_no_ops + no_ops);
                 }
-                None => kinds.push((statement.line, word, executions, no_ops, statement)),
+                None => kinds.push((statement.line, keyword, executions, no_ops, statement)),
             }
         }
-        for (line, word, executions, no_ops, statement) in kinds {
+        for (line, keyword, executions, no_ops, statement) in kinds {
             let already_reported = misuse_warning(&self.script.scenario, statement).is_some();
             if executions == 0 || no_ops < executions || already_reported {
                 continue;
@@ -120,7 +122,7 @@ impl Session {
             let from_nemesis = nemeses.contains(&line);
             let reason = no_op_reason(&statement.command, from_nemesis);
             let message = match from_nemesis {
-                true => format!("nemesis fault `{word}` had no effect in this run: {reason}"),
+                true => format!("nemesis fault `{keyword}` had no effect in this run: {reason}"),
                 false => format!("statement had no effect: {reason}"),
             };
             warn(warnings, statement, message);
@@ -156,19 +158,19 @@ impl Session {
                     && self.last_executed_at(issued.statement, rejection.at).is_some()
             };
             let command = description.rejected_command.unwrap_or_default();
-            let last = commands.iter().filter(is_candidate).max_by_key(
+            let best_match = commands.iter().filter(is_candidate).max_by_key(
                 |IssuedCommand { statement, .. }| {
                     let at = self.last_executed_at(statement, rejection.at);
-                    let is_fresh =
+                    let is_recent =
                         at.is_some_and(|at| rejection.at.since(at) < Duration::seconds(1));
                     let source =
                         self.text.get(statement.span.0 as usize..statement.span.1 as usize);
-                    let words = source.filter(|_| is_fresh).unwrap_or_default().split_whitespace();
+                    let words = source.filter(|_| is_recent).unwrap_or_default().split_whitespace();
                     let names = words.filter(|word| word.ends_with(|it: char| it.is_ascii_digit()));
                     (names.filter(|word| command.split(' ').any(|it| it == *word)).count(), at)
                 },
             );
-            let Some(issued) = last.filter(is_explicit) else { continue };
+            let Some(issued) = best_match.filter(is_explicit) else { continue };
             // Several nodes may reject the same command for the same reason.
             let line_and_reason = (issued.statement.line, description.text);
             if !reported.contains(&line_and_reason) {
@@ -183,25 +185,25 @@ impl Session {
         let run = self.timeline.frontier();
         let commands = self.issued_commands();
         let reported_lines: Vec<u32> = warnings.iter().map(|warning| warning.line).collect();
-        for (at, issued) in commands.iter().enumerate() {
+        for (index, issued) in commands.iter().enumerate() {
             let Some(issued_at) = self.last_executed_at(issued.statement, run.now()) else {
                 continue;
             };
             let Some(goal) = &issued.goal else { continue };
             let subject = membership_node(goal);
             // Skip commands that were superseded, rejected or never received.
-            let ended = reported_lines.contains(&issued.statement.line);
+            let already_reported = reported_lines.contains(&issued.statement.line);
             let superseded = commands.iter().enumerate().any(|(other, later)| {
                 let time = self.last_executed_at(later.statement, run.now());
-                time.is_some_and(|time| (time, other) > (issued_at, at))
+                time.is_some_and(|time| (time, other) > (issued_at, index))
                     && later.cluster == issued.cluster
                     && later.goal.as_ref().is_some_and(|later| supersedes(later, goal))
             });
-            if superseded || ended {
+            if superseded || already_reported {
                 continue;
             }
-            let built = run.clusters.get(issued.cluster);
-            let reason = built
+            let state = run.clusters.get(issued.cluster);
+            let reason = state
                 .and_then(|it| it.pending_reason(&run.world, &run.nodes, issued.cluster, goal));
             if let Some(reason) = reason {
                 let prefix = subject.map(|node| format!("{}: ", run.nodes.name(node)));
@@ -221,52 +223,62 @@ impl Session {
         let mut commands = Vec::new();
         for statement in &scenario.statements {
             let mut add = |cluster, goal| commands.push(IssuedCommand { statement, cluster, goal });
-            let mut each = |names: &[String], goal: &dyn Fn(NodeId) -> CommandGoal| {
+            let mut add_per_node = |names: &[String], goal: &dyn Fn(NodeId) -> CommandGoal| {
                 let names = names.iter().flat_map(|name| scenario.resolve_nodes(name));
                 for name in names {
-                    let (clusters, short) = resolve_prefix(scenario, name);
+                    let (clusters, short_name) = resolve_prefix(scenario, name);
                     for cluster in clusters {
-                        add(cluster, run.nodes.find(cluster, short).map(goal));
+                        add(cluster, run.nodes.find(cluster, short_name).map(goal));
                     }
                 }
             };
             match &statement.command {
-                Command::Join(names, _) | Command::AddLearner(names) => {
-                    each(names, &CommandGoal::Join);
+                Command::Join { nodes: names, .. } | Command::AddLearner(names) => {
+                    add_per_node(names, &CommandGoal::Join);
                 }
-                Command::Leave(names) => each(names, &CommandGoal::Leave),
-                Command::Weight(names, weight) => {
-                    each(names, &|node| CommandGoal::Weight(node, *weight));
+                Command::Leave(names) => add_per_node(names, &CommandGoal::Leave),
+                Command::Weight { nodes: names, weight } => {
+                    add_per_node(names, &|node| CommandGoal::Weight { node, weight: *weight });
                 }
-                Command::Split(of, key) => {
-                    for cluster in super::execute::select_clusters(scenario, of.as_deref()) {
+                Command::Split { cluster: cluster_name, key } => {
+                    for cluster in
+                        super::execute::select_clusters(scenario, cluster_name.as_deref())
+                    {
                         add(cluster, Some(CommandGoal::Split(key.as_str().into())));
                     }
                 }
-                Command::Merge(of, key) => {
-                    for cluster in super::execute::select_clusters(scenario, of.as_deref()) {
+                Command::Merge { cluster: cluster_name, key } => {
+                    for cluster in
+                        super::execute::select_clusters(scenario, cluster_name.as_deref())
+                    {
                         add(cluster, Some(CommandGoal::Merge(key.as_str().into())));
                     }
                 }
-                Command::Move(of, key, to) => {
-                    for cluster in super::execute::select_clusters(scenario, of.as_deref()) {
-                        let is_there = |node: &NodeId| {
+                Command::Move { cluster: cluster_name, key, destination: to } => {
+                    for cluster in
+                        super::execute::select_clusters(scenario, cluster_name.as_deref())
+                    {
+                        let is_in_cluster = |node: &NodeId| {
                             run.nodes.get(*node).is_some_and(|it| it.cluster == cluster)
                         };
                         let nodes: Vec<NodeId> =
-                            run.nodes.resolve(to).into_iter().filter(is_there).collect();
+                            run.nodes.resolve(to).into_iter().filter(is_in_cluster).collect();
                         if nodes.is_empty() {
                             add(cluster, None);
                         }
                         for node in nodes {
-                            add(cluster, Some(CommandGoal::Move(key.as_str().into(), node)));
+                            add(
+                                cluster,
+                                Some(CommandGoal::Move { key: key.as_str().into(), to: node }),
+                            );
                         }
                     }
                 }
-                Command::Lab(it) => {
-                    for cluster in super::execute::select_clusters(scenario, it.cluster.as_deref())
+                Command::Lab(targeted) => {
+                    for cluster in
+                        super::execute::select_clusters(scenario, targeted.cluster.as_deref())
                     {
-                        add(cluster, Some(CommandGoal::Lab(it.command.clone())));
+                        add(cluster, Some(CommandGoal::Lab(targeted.command.clone())));
                     }
                 }
                 _ => {}
@@ -277,14 +289,14 @@ impl Session {
 
     /// The statement's last execution time up to `cutoff`. Fired triggers report zero, because their
     /// time is not recorded.
-    fn last_executed_at(&self, statement: &Statement, upto: Time) -> Option<Time> {
+    fn last_executed_at(&self, statement: &Statement, cutoff: Time) -> Option<Time> {
         match &statement.when {
             When::Start => Some(Time::ZERO),
-            When::At(at) => (*at <= upto).then_some(*at),
-            When::Every { every, from, until } => {
-                let last = until.unwrap_or(upto).min(upto);
+            When::At(at) => (*at <= cutoff).then_some(*at),
+            When::Every { interval, from, until } => {
+                let last = until.unwrap_or(cutoff).min(cutoff);
                 let since = last.0.checked_sub(from.0)?;
-                Some(Time(last.0 - since % every.0.max(1)))
+                Some(Time(last.0 - since % interval.0.max(1)))
             }
             When::On { .. } => {
                 let statements = &self.script.scenario.statements;
@@ -300,10 +312,10 @@ impl Session {
 fn membership_node(goal: &CommandGoal) -> Option<NodeId> {
     match goal {
         CommandGoal::Join(node) | CommandGoal::Leave(node) => Some(*node),
-        CommandGoal::Weight(..)
+        CommandGoal::Weight { .. }
         | CommandGoal::Split(_)
         | CommandGoal::Merge(_)
-        | CommandGoal::Move(..)
+        | CommandGoal::Move { .. }
         | CommandGoal::Lab(_) => None,
     }
 }
@@ -311,13 +323,17 @@ fn membership_node(goal: &CommandGoal) -> Option<NodeId> {
 /// Whether `later` makes `earlier` obsolete.
 fn supersedes(later: &CommandGoal, earlier: &CommandGoal) -> bool {
     match (later, earlier) {
-        (CommandGoal::Weight(later, _), CommandGoal::Weight(earlier, _)) => later == earlier,
+        (CommandGoal::Weight { node: later, .. }, CommandGoal::Weight { node: earlier, .. }) => {
+            later == earlier
+        }
         // Only the latest change to a range is checked.
         (
-            CommandGoal::Split(later) | CommandGoal::Merge(later) | CommandGoal::Move(later, _),
+            CommandGoal::Split(later)
+            | CommandGoal::Merge(later)
+            | CommandGoal::Move { key: later, .. },
             CommandGoal::Split(earlier)
             | CommandGoal::Merge(earlier)
-            | CommandGoal::Move(earlier, _),
+            | CommandGoal::Move { key: earlier, .. },
         ) => later == earlier,
         // A cluster tracks one lab-specific command at a time.
         (CommandGoal::Lab(_), CommandGoal::Lab(_)) => true,
@@ -358,31 +374,31 @@ fn no_op_keyword(command: &Command, from_nemesis: bool) -> Option<&'static str> 
         Command::Pause(_) => "pause",
         Command::Resume(_) => "resume",
         Command::Corrupt(_) => "corrupt",
-        Command::Join(..) | Command::AddLearner(_) => "join",
+        Command::Join { .. } | Command::AddLearner(_) => "join",
         Command::Leave(_) => "leave",
-        Command::Split(..) => "split",
-        Command::Merge(..) => "merge",
-        Command::Move(..) => "move",
+        Command::Split { .. } => "split",
+        Command::Merge { .. } => "merge",
+        Command::Move { .. } => "move",
         Command::StopTraffic(_) => "stop-traffic",
-        Command::Lab(it) => it.keyword,
+        Command::Lab(targeted) => targeted.keyword,
         Command::Heal if !from_nemesis => "heal",
         // These are checked statically or always emit an event.
         Command::Restart(_)
         | Command::Wipe(_)
         | Command::Tear(_)
-        | Command::Skew(..)
-        | Command::Drift(..)
+        | Command::Skew { .. }
+        | Command::Drift { .. }
         | Command::Disk(..)
         | Command::Node(..)
         | Command::Partition { .. }
         | Command::Heal
         | Command::Link { .. }
-        | Command::Weight(..)
+        | Command::Weight { .. }
         | Command::Explain(..)
-        | Command::Get(..)
-        | Command::Put(..)
-        | Command::Delete(..)
-        | Command::Batch(..)
+        | Command::Get { .. }
+        | Command::Put { .. }
+        | Command::Delete { .. }
+        | Command::Batch { .. }
         | Command::Traffic(_)
         | Command::Nemesis(_)
         | Command::Say(_)
@@ -392,7 +408,7 @@ fn no_op_keyword(command: &Command, from_nemesis: bool) -> Option<&'static str> 
 
 fn no_op_reason(command: &Command, from_nemesis: bool) -> String {
     let targets_message = matches!(command, Command::Intercept { .. } | Command::Mutate { .. });
-    if !targets_message && referenced_names(command).any(|name| leader_of(name).is_some()) {
+    if !targets_message && referenced_names(command).any(|name| leader_qualifier(name).is_some()) {
         return String::from("there was no leader at that time");
     }
     String::from(match command {
@@ -401,14 +417,17 @@ fn no_op_reason(command: &Command, from_nemesis: bool) -> String {
         }
         Command::Intercept { from, to, number, .. } => return no_message_reason(from, to, *number),
         Command::Mutate { from, to, number, .. } => {
-            return format!("{}, or the message has no such field", no_message_reason(from, to, *number));
+            return format!(
+                "{}, or the message has no such field",
+                no_message_reason(from, to, *number)
+            );
         }
         Command::Crash(_) => "the node was already down or had not joined yet",
         Command::Pause(_) => "the node was not running",
         Command::Resume(_) => "the node was not paused",
         Command::Corrupt(_) => "the disk had no data to corrupt",
         Command::Heal => "the network was not partitioned",
-        Command::Lab(it) => match &it.command.referenced_nodes().0[..] {
+        Command::Lab(targeted) => match &targeted.command.referenced_nodes().0[..] {
             [] => "the target node was down or does not support the command",
             names => {
                 let names = names.join(" ");
@@ -419,11 +438,11 @@ fn no_op_reason(command: &Command, from_nemesis: bool) -> String {
             }
         },
         Command::Leave(_) => "the node had not joined yet, or the cluster does not support leaving",
-        Command::Split(..) | Command::Merge(..) => "the controller was down",
-        Command::Move(_, _, to) => {
+        Command::Split { .. } | Command::Merge { .. } => "the controller was down",
+        Command::Move { destination: to, .. } => {
             return format!("{to} had not joined yet, or the controller was down");
         }
-        Command::Join(..) | Command::AddLearner(_) => {
+        Command::Join { .. } | Command::AddLearner(_) => {
             "the node had already joined, or the cluster does not support joining"
         }
         _ => "there was nothing to change at that time",
@@ -433,8 +452,6 @@ fn no_op_reason(command: &Command, from_nemesis: bool) -> String {
 fn no_message_reason(from: &str, to: &str, number: u32) -> String {
     match number {
         0 | 1 => format!("no message was in flight from {from} to {to}"),
-        _ => format!(
-            "fewer than {number} messages were in flight from {from} to {to}"
-        ),
+        _ => format!("fewer than {number} messages were in flight from {from} to {to}"),
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! A node's slowdown scales its CPU and disk times, but not its links.
 
-use super::slot::Pending;
+use super::slot::ScheduledEvent;
 use super::{PowerState, World};
 use crate::trace::{Event, Fault, LossReason, SimEventKind, Unhashed};
 use alloc::boxed::Box;
@@ -16,39 +16,39 @@ use shardlab_base::{Duration, NodeId, Time};
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct NodeCostChange {
     /// Service time per message.
-    pub message: Option<Duration>,
+    pub per_message: Option<Duration>,
     /// Additional service time per entry in a message.
-    pub entry: Option<Duration>,
+    pub per_entry: Option<Duration>,
     /// Total egress in bytes per second; 0 is unlimited.
     pub nic_rate: Option<u64>,
     /// CPU and disk time multiplier in percent.
-    pub slowdown: Option<u32>,
+    pub slowdown_percent: Option<u32>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct CpuLoad {
     /// Queue length, including the message in service.
-    pub queue: u32,
+    pub queue_len: u32,
     pub peak_queue_len: u32,
     /// Cumulative over the run.
     pub busy_time: Duration,
     /// Service time per message.
-    pub message: Duration,
+    pub per_message: Duration,
 }
 
 #[derive(Clone, Debug)]
 struct QueuedMessage<M: Machine> {
     from: NodeId,
     /// Sequence number of the send event.
-    sent: u32,
+    send_seq: u32,
     message: M::Message,
 }
 
 /// The message at the front of the queue is in service.
 #[derive(Clone, Debug)]
 pub(super) struct CpuQueue<M: Machine> {
-    message: Duration,
-    entry: Duration,
+    per_message: Duration,
+    per_entry: Duration,
     queue: VecDeque<QueuedMessage<M>>,
     /// Start and end of the current service interval.
     in_service: Option<(Time, Time)>,
@@ -59,7 +59,7 @@ pub(super) struct CpuQueue<M: Machine> {
     busy_time: Duration,
     peak_queue_len: u32,
     /// The last processed message and its service time.
-    last: Option<(M::Message, Duration)>,
+    last_processed: Option<(M::Message, Duration)>,
     /// `busy_time` when the front message entered service.
     busy_at_start: Duration,
 }
@@ -67,30 +67,30 @@ pub(super) struct CpuQueue<M: Machine> {
 impl<M: Machine> CpuQueue<M> {
     fn new() -> Self {
         Self {
-            message: Duration::ZERO,
-            entry: Duration::ZERO,
+            per_message: Duration::ZERO,
+            per_entry: Duration::ZERO,
             queue: VecDeque::new(),
             in_service: None,
             remaining: Duration::ZERO,
             generation: 0,
             busy_time: Duration::ZERO,
             peak_queue_len: 0,
-            last: None,
+            last_processed: None,
             busy_at_start: Duration::ZERO,
         }
     }
 
     fn cost(&self, message: &M::Message) -> Duration {
         let entries = u128::from(M::message_entries(message));
-        let total = u128::from(self.message.0) + u128::from(self.entry.0) * entries;
+        let total = u128::from(self.per_message.0) + u128::from(self.per_entry.0) * entries;
         Duration(total.min(MAX_COMPUTED_MICROS) as u64)
     }
 
     /// Ends the current service interval.
     fn stop(&mut self, now: Time) {
-        if let Some((since, until)) = self.in_service.take() {
-            self.busy_time = self.busy_time + now.since(since);
-            self.remaining = until.since(now);
+        if let Some((start, end)) = self.in_service.take() {
+            self.busy_time = self.busy_time + now.since(start);
+            self.remaining = end.since(now);
             self.generation = self.generation.wrapping_add(1);
         }
     }
@@ -99,39 +99,40 @@ impl<M: Machine> CpuQueue<M> {
 impl<M: Machine> World<M> {
     /// `None` if the node has no CPU cost.
     #[must_use]
-    pub fn load(&self, node: NodeId) -> Option<CpuLoad> {
+    pub fn cpu_load(&self, node: NodeId) -> Option<CpuLoad> {
         let cpu = self.nodes.get(node.index())?.cpu.as_deref()?;
-        let queue = cpu.queue.len() as u32;
-        let elapsed = cpu.in_service.map_or(Duration::ZERO, |(since, _)| self.now.since(since));
+        let queue_len = cpu.queue.len() as u32;
+        let elapsed = cpu.in_service.map_or(Duration::ZERO, |(start, _)| self.now.since(start));
         Some(CpuLoad {
-            queue,
+            queue_len,
             peak_queue_len: cpu.peak_queue_len,
             busy_time: cpu.busy_time + elapsed,
-            message: cpu.message,
+            per_message: cpu.per_message,
         })
     }
 
     /// The last processed message and its service time.
     #[must_use]
     pub fn last_processed(&self, node: NodeId) -> Option<(&M::Message, Duration)> {
-        let (message, took) = self.nodes.get(node.index())?.cpu.as_deref()?.last.as_ref()?;
-        Some((message, *took))
+        let (message, service_time) =
+            self.nodes.get(node.index())?.cpu.as_deref()?.last_processed.as_ref()?;
+        Some((message, *service_time))
     }
 
     /// CPU and disk time multiplier in percent.
     #[must_use]
     pub fn slowdown(&self, node: NodeId) -> u32 {
-        self.nodes.get(node.index()).map_or(100, |slot| slot.slowdown)
+        self.nodes.get(node.index()).map_or(100, |slot| slot.slowdown_percent)
     }
 
     /// Changes a node's costs from its next message on.
-    pub fn set_work(&mut self, node: NodeId, change: NodeCostChange, out: &mut Vec<Event<M>>) {
+    pub fn set_costs(&mut self, node: NodeId, change: NodeCostChange, out: &mut Vec<Event<M>>) {
         if node.index() < self.nodes.len() {
-            let was = self.severity(node);
-            self.preset_work(node, change);
+            let before = self.severity(node);
+            self.preset_costs(node, change);
             self.record_fault(
                 node,
-                Fault::NodeCost { before: was, after: self.severity(node) },
+                Fault::NodeCostChanged { before: before, after: self.severity(node) },
                 out,
             );
         }
@@ -141,25 +142,26 @@ impl<M: Machine> World<M> {
     /// 100 µs makes a slowdown count even if the node has no CPU cost.
     fn severity(&self, node: NodeId) -> Unhashed {
         let slot = &self.nodes[node.index()];
-        let cost = slot.cpu.as_deref().map_or(Duration::ZERO, |cpu| cpu.message + cpu.entry);
+        let cost =
+            slot.cpu.as_deref().map_or(Duration::ZERO, |cpu| cpu.per_message + cpu.per_entry);
         Unhashed::severity(
-            (cost + Duration(100)).scaled(slot.slowdown).0,
+            (cost + Duration(100)).scaled(slot.slowdown_percent).0,
             self.network.nic_rate(node),
             0,
         )
     }
 
     /// Like `set_costs`, but records no event; for initial configuration.
-    pub fn preset_work(&mut self, node: NodeId, change: NodeCostChange) {
+    pub fn preset_costs(&mut self, node: NodeId, change: NodeCostChange) {
         if let Some(rate) = change.nic_rate {
             self.network.set_nic_rate(node, rate);
         }
         let slot = &mut self.nodes[node.index()];
-        slot.slowdown = change.slowdown.unwrap_or(slot.slowdown);
-        if change.message.is_some() || change.entry.is_some() {
+        slot.slowdown_percent = change.slowdown_percent.unwrap_or(slot.slowdown_percent);
+        if change.per_message.is_some() || change.per_entry.is_some() {
             let cpu = slot.cpu.get_or_insert_with(|| Box::new(CpuQueue::new()));
-            cpu.message = change.message.unwrap_or(cpu.message);
-            cpu.entry = change.entry.unwrap_or(cpu.entry);
+            cpu.per_message = change.per_message.unwrap_or(cpu.per_message);
+            cpu.per_entry = change.per_entry.unwrap_or(cpu.per_entry);
         }
     }
 
@@ -167,11 +169,11 @@ impl<M: Machine> World<M> {
         &mut self,
         to: NodeId,
         from: NodeId,
-        sent: u32,
+        send_seq: u32,
         message: M::Message,
     ) {
         let Some(cpu) = &mut self.nodes[to.index()].cpu else { return };
-        cpu.queue.push_back(QueuedMessage { from, sent, message });
+        cpu.queue.push_back(QueuedMessage { from, send_seq, message });
         cpu.peak_queue_len = cpu.peak_queue_len.max(cpu.queue.len() as u32);
         if cpu.in_service.is_none() {
             self.start_processing(to, None);
@@ -183,14 +185,14 @@ impl<M: Machine> World<M> {
         let slot = &mut self.nodes[node.index()];
         let Some(cpu) = &mut slot.cpu else { return };
         let Some(first) = cpu.queue.front() else { return };
-        let until =
-            self.now + remaining.unwrap_or_else(|| cpu.cost(&first.message).scaled(slot.slowdown));
-        cpu.in_service = Some((self.now, until));
+        let end = self.now
+            + remaining.unwrap_or_else(|| cpu.cost(&first.message).scaled(slot.slowdown_percent));
+        cpu.in_service = Some((self.now, end));
         if remaining.is_none() {
             cpu.busy_at_start = cpu.busy_time;
         }
         let generation = cpu.generation;
-        self.queue.push(until, Pending::CpuDone { node, number: generation });
+        self.queue.push(end, ScheduledEvent::CpuDone { node, generation: generation });
     }
 
     /// Delivers the front message and starts on the next.
@@ -206,9 +208,10 @@ impl<M: Machine> World<M> {
             return;
         }
         cpu.stop(now);
-        let Some(QueuedMessage { from, sent, message }) = cpu.queue.pop_front() else { return };
-        cpu.last = Some((message.clone(), Duration(cpu.busy_time.0 - cpu.busy_at_start.0)));
-        let cause = self.trace.write(out, now, node, sent, SimEventKind::Delivered { from });
+        let Some(QueuedMessage { from, send_seq, message }) = cpu.queue.pop_front() else { return };
+        cpu.last_processed =
+            Some((message.clone(), Duration(cpu.busy_time.0 - cpu.busy_at_start.0)));
+        let cause = self.trace.write(out, now, node, send_seq, SimEventKind::Delivered { from });
         self.dispatch(node, cause, Input::Message { from, message }, out);
         if self.power(node) == PowerState::Up {
             self.start_processing(node, None);
@@ -233,7 +236,7 @@ impl<M: Machine> World<M> {
         cpu.stop(now);
         for queued in core::mem::take(&mut cpu.queue) {
             let lost = SimEventKind::Lost { reason: LossReason::Down };
-            self.trace.write(out, now, node, queued.sent, lost);
+            self.trace.write(out, now, node, queued.send_seq, lost);
         }
     }
 }

@@ -1,6 +1,6 @@
 //! Fault injection for nodes, disks, clocks and links.
 
-use super::slot::Pending;
+use super::slot::ScheduledEvent;
 use super::{PowerState, World};
 use crate::disk::DiskProfile;
 use crate::network::{LinkRule, NetworkPartition};
@@ -35,9 +35,9 @@ impl<M: Machine> World<M> {
         slot.machine = None;
         slot.incarnation += 1;
         slot.timers.clear();
-        slot.disk.stop(now);
+        slot.disk.power_off(now);
         // A paused node's backlog is dropped; only its messages are traced as lost.
-        let waiting = core::mem::take(&mut slot.backlog);
+        let backlog = core::mem::take(&mut slot.backlog);
         let unsynced = core::mem::take(&mut slot.unsynced);
         let pending_io = core::mem::take(&mut slot.pending_writes);
         let tear_on_crash = core::mem::take(&mut slot.tear_on_crash);
@@ -48,7 +48,7 @@ impl<M: Machine> World<M> {
                 now,
                 node,
                 cause,
-                SimEventKind::Fault(Fault::Unsynced { writes }),
+                SimEventKind::Fault(Fault::UnsyncedWritesLost { writes }),
             );
         }
         if tear_on_crash {
@@ -58,13 +58,13 @@ impl<M: Machine> World<M> {
             self.tear_writes(node, cause, writes, out);
         }
         self.clear_cpu_queue(node, out);
-        for pending in waiting {
-            if let Pending::Arrival { sent, .. } = pending {
+        for pending in backlog {
+            if let ScheduledEvent::Arrival { send_seq, .. } = pending {
                 self.trace.write(
                     out,
                     now,
                     node,
-                    sent,
+                    send_seq,
                     SimEventKind::Lost { reason: LossReason::Down },
                 );
             }
@@ -81,27 +81,27 @@ impl<M: Machine> World<M> {
         out: &mut Vec<Event<M>>,
     ) {
         let slot = &mut self.nodes[node.index()];
-        let (mut lost, mut kept, mut torn) = (0, 0, 0);
+        let (mut lost, mut applied, mut torn) = (0, 0, 0);
         for write in writes {
-            let remnant = match slot.rng.below(3) {
+            let partial_write = match slot.rng.below(3) {
                 0 => None,
                 1 => {
-                    kept += 1;
+                    applied += 1;
                     M::apply_write(&mut slot.durable, write);
                     continue;
                 }
                 _ => M::tear_write(write, &mut slot.rng),
             };
-            match remnant {
+            match partial_write {
                 None => lost += 1,
-                Some(remnant) => {
+                Some(partial_write) => {
                     torn += 1;
-                    M::apply_write(&mut slot.durable, remnant);
+                    M::apply_write(&mut slot.durable, partial_write);
                 }
             }
         }
-        if lost + kept + torn > 0 {
-            let fault = Fault::Torn { lost, kept, torn };
+        if lost + applied + torn > 0 {
+            let fault = Fault::WritesTorn { lost, applied, torn };
             self.trace.write(out, self.now, node, cause, SimEventKind::Fault(fault));
         }
     }
@@ -148,14 +148,14 @@ impl<M: Machine> World<M> {
     pub fn enable_torn_writes(&mut self, node: NodeId, out: &mut Vec<Event<M>>) {
         let Some(slot) = self.nodes.get_mut(node.index()) else { return };
         slot.tear_on_crash = true;
-        self.record_fault(node, Fault::TearArmed, out);
+        self.record_fault(node, Fault::TornWritesEnabled, out);
     }
 
     /// Steps the wall clock, in microseconds.
-    pub fn skew(&mut self, node: NodeId, by: i64, out: &mut Vec<Event<M>>) {
+    pub fn skew(&mut self, node: NodeId, offset_micros: i64, out: &mut Vec<Event<M>>) {
         let Some(slot) = self.nodes.get_mut(node.index()) else { return };
-        slot.clock.jump(by);
-        self.record_fault(node, Fault::ClockSkewed { by }, out);
+        slot.clock.jump(offset_micros);
+        self.record_fault(node, Fault::ClockSkewed { offset_micros }, out);
     }
 
     /// Initializes a new node's clock without recording an event.
@@ -169,25 +169,26 @@ impl<M: Machine> World<M> {
     }
 
     /// Sets the clock drift in ppm.
-    pub fn drift(&mut self, node: NodeId, drift: i32, out: &mut Vec<Event<M>>) {
+    pub fn drift(&mut self, node: NodeId, drift_ppm: i32, out: &mut Vec<Event<M>>) {
         let Some(slot) = self.nodes.get_mut(node.index()) else { return };
-        slot.clock.set_drift(drift, self.now);
-        self.record_fault(node, Fault::ClockRate { drift }, out);
+        slot.clock.set_drift(drift_ppm, self.now);
+        self.record_fault(node, Fault::ClockDrift { drift_ppm }, out);
     }
 
     pub fn set_disk(&mut self, node: NodeId, profile: DiskProfile, out: &mut Vec<Event<M>>) {
         let Some(slot) = self.nodes.get_mut(node.index()) else { return };
-        let [was, is] = [slot.disk.profile, profile].map(|it| {
-            let delay = it.write.median().0.saturating_add(it.sync.median().0);
-            Unhashed::severity(delay, it.bandwidth, it.failure_ppm)
+        let [before, after] = [slot.disk.profile, profile].map(|profile| {
+            let delay =
+                profile.access_latency.median().0.saturating_add(profile.sync_latency.median().0);
+            Unhashed::severity(delay, profile.bandwidth, profile.failure_ppm)
         });
         slot.disk.profile = profile;
-        self.record_fault(node, Fault::Disk { before: was, after: is }, out);
+        self.record_fault(node, Fault::DiskChanged { before: before, after: after }, out);
     }
 
     pub fn partition(&mut self, partition: NetworkPartition, out: &mut Vec<Event<M>>) {
-        let number = self.network.add_partition(partition);
-        self.record_fault(NodeId::WORLD, Fault::Partitioned { number }, out);
+        let partition_index = self.network.add_partition(partition);
+        self.record_fault(NodeId::WORLD, Fault::Partitioned { partition_index }, out);
     }
 
     /// Records the side names of the latest partition, for nodes added later.
@@ -201,8 +202,8 @@ impl<M: Machine> World<M> {
     }
 
     /// Adds a new node to the partitions and rules that name it.
-    pub fn admit(&mut self, node: NodeId, has_name: impl Fn(&str) -> bool) {
-        self.network.admit(node, has_name);
+    pub fn apply_faults_to_new_node(&mut self, node: NodeId, has_name: impl Fn(&str) -> bool) {
+        self.network.apply_faults_to_new_node(node, has_name);
     }
 
     /// Removes all partitions.
@@ -213,7 +214,7 @@ impl<M: Machine> World<M> {
 
     pub fn add_rule(&mut self, rule: LinkRule, out: &mut Vec<Event<M>>) {
         let index = Unhashed(self.network.add_rule(rule));
-        self.record_fault(NodeId::WORLD, Fault::Network { rule: index }, out);
+        self.record_fault(NodeId::WORLD, Fault::LinkRuleAdded { rule_index: index }, out);
     }
 
     pub(super) fn record_fault(

@@ -16,16 +16,44 @@ use shardlab_base::{NodeId, Rng, Time};
 // The fixed layout puts the node at the same offset in every variant, making `node` branchless.
 #[derive(Clone, Debug)]
 #[repr(u32)]
-pub(super) enum Pending<M: Machine> {
-    Arrival { to: NodeId, from: NodeId, sent: u32, sent_at: Time, bytes: u32, message: M::Message },
-    Timer { node: NodeId, incarnation: u32, number: u32, armed: u32, timer: M::Timer },
-    WriteDone { node: NodeId, incarnation: u32 },
-    Synced { node: NodeId, incarnation: u32, number: u32 },
-    CpuDone { node: NodeId, number: u32 },
-    Request { node: NodeId, id: RequestId, request: Box<M::Request>, cause: u32 },
+pub(super) enum ScheduledEvent<M: Machine> {
+    Arrival {
+        to: NodeId,
+        from: NodeId,
+        send_seq: u32,
+        sent_at: Time,
+        bytes: u32,
+        message: M::Message,
+    },
+    Timer {
+        node: NodeId,
+        incarnation: u32,
+        timer_seq: u32,
+        set_by_seq: u32,
+        timer: M::Timer,
+    },
+    WriteDone {
+        node: NodeId,
+        incarnation: u32,
+    },
+    Synced {
+        node: NodeId,
+        incarnation: u32,
+        write_seq: u32,
+    },
+    CpuDone {
+        node: NodeId,
+        generation: u32,
+    },
+    Request {
+        node: NodeId,
+        id: RequestId,
+        request: Box<M::Request>,
+        cause: u32,
+    },
 }
 
-impl<M: Machine> Pending<M> {
+impl<M: Machine> ScheduledEvent<M> {
     pub(super) fn node(&self) -> NodeId {
         match self {
             Self::Arrival { to, .. } => *to,
@@ -66,7 +94,7 @@ pub(super) struct NodeSlot<M: Machine> {
     pub(super) pending_writes: VecDeque<PendingWrite<M>>,
     /// Acknowledged writes that are not yet durable, with their sequence numbers.
     pub(super) unsynced: VecDeque<(u32, M::Write)>,
-    pub(super) writes: u32,
+    pub(super) write_seq: u32,
     /// Since the last boot.
     pub(super) completed_writes: u32,
     pub(super) tear_on_crash: bool,
@@ -74,11 +102,11 @@ pub(super) struct NodeSlot<M: Machine> {
     pub(super) timers: Vec<(M::Timer, u32)>,
     pub(super) timer_seq: u32,
     /// Events that came due while the node was paused.
-    pub(super) backlog: Vec<Pending<M>>,
+    pub(super) backlog: Vec<ScheduledEvent<M>>,
     /// Present only if the node has a CPU cost.
     pub(super) cpu: Option<Box<CpuQueue<M>>>,
     /// CPU and disk time multiplier in percent.
-    pub(super) slowdown: u32,
+    pub(super) slowdown_percent: u32,
     pub(super) last_write_error: Option<WriteError>,
 }
 
@@ -134,7 +162,7 @@ impl TraceWriter {
     ) -> u32 {
         let digest = sent_digest(hash_header(at, node, cause), to, bytes, message);
         let seq = self.advance(digest);
-        let message = M::abridged(message, digest).unwrap_or_else(|| message.clone());
+        let message = M::summarize_for_trace(message, digest).unwrap_or_else(|| message.clone());
         let kind = SimEventKind::Sent { to, bytes, message };
         out.push(Event { seq, cause, at, node, kind });
         seq

@@ -1,6 +1,6 @@
 //! Faults that target a single in-flight message.
 
-use super::slot::Pending;
+use super::slot::ScheduledEvent;
 use super::{MessageFault, World};
 use crate::trace::{Event, Fault, LossReason, SimEventKind};
 use alloc::vec::Vec;
@@ -18,18 +18,18 @@ impl<M: Machine> World<M> {
         out: &mut Vec<Event<M>>,
     ) -> bool {
         let Some((due, mut pending)) = self.remove_in_flight(from, to, index) else { return false };
-        let mut done = None;
-        if let Pending::Arrival { message, sent, .. } = &mut pending
+        let mut mutated_seq = None;
+        if let ScheduledEvent::Arrival { message, send_seq, .. } = &mut pending
             && let Some(mutated) = mutate(message)
         {
             *message = mutated;
-            done = Some(*sent);
+            mutated_seq = Some(*send_seq);
         }
-        if let Some(sent) = done {
-            self.trace.write(out, self.now, to, sent, SimEventKind::Fault(Fault::Mutated));
+        if let Some(send_seq) = mutated_seq {
+            self.trace.write(out, self.now, to, send_seq, SimEventKind::Fault(Fault::Mutated));
         }
         self.queue.push(due, pending);
-        done.is_some()
+        mutated_seq.is_some()
     }
 
     pub(super) fn remove_in_flight(
@@ -37,10 +37,12 @@ impl<M: Machine> World<M> {
         from: NodeId,
         to: NodeId,
         index: usize,
-    ) -> Option<(Time, Pending<M>)> {
+    ) -> Option<(Time, ScheduledEvent<M>)> {
         let mut seen = 0;
         self.queue.remove_first(|_, pending| match pending {
-            Pending::Arrival { from: f, to: t, .. } if (*f, *t) == (from, to) => {
+            ScheduledEvent::Arrival { from: sender, to: receiver, .. }
+                if (*sender, *receiver) == (from, to) =>
+            {
                 seen += 1;
                 seen == index + 1
             }
@@ -60,25 +62,31 @@ impl<M: Machine> World<M> {
     ) -> bool {
         let found = self.remove_in_flight(from, to, index);
         let Some((due, pending)) = found else { return false };
-        let Pending::Arrival { sent, .. } = &pending else { return false };
-        let sent = *sent;
+        let ScheduledEvent::Arrival { send_seq, .. } = &pending else { return false };
+        let send_seq = *send_seq;
         match fault {
             MessageFault::Drop => {
                 self.trace.write(
                     out,
                     self.now,
                     to,
-                    sent,
+                    send_seq,
                     SimEventKind::Lost { reason: LossReason::Dropped },
                 );
             }
-            MessageFault::Delay(by) => {
-                let kind = SimEventKind::Fault(Fault::Delayed { by: by.0 });
-                self.trace.write(out, self.now, to, sent, kind);
-                self.queue.push(due + by, pending);
+            MessageFault::Delay(delay) => {
+                let kind = SimEventKind::Fault(Fault::Delayed { delay_micros: delay.0 });
+                self.trace.write(out, self.now, to, send_seq, kind);
+                self.queue.push(due + delay, pending);
             }
             MessageFault::Duplicate => {
-                self.trace.write(out, self.now, to, sent, SimEventKind::Fault(Fault::Duplicated));
+                self.trace.write(
+                    out,
+                    self.now,
+                    to,
+                    send_seq,
+                    SimEventKind::Fault(Fault::Duplicated),
+                );
                 self.queue.push(due, pending.clone());
                 self.queue.push(due, pending);
             }

@@ -5,12 +5,12 @@ use crate::network::{NetworkPartition, NodeSelector};
 use crate::ping::{Ping, PingConfig};
 use alloc::vec;
 
-fn pair(interval: Duration) -> (World<Ping>, Vec<Event<Ping>>) {
+fn two_nodes(interval: Duration) -> (World<Ping>, Vec<Event<Ping>>) {
     let mut world = World::new(7, LinkProfile::default());
     let mut out = Vec::new();
-    for name in 0..2 {
-        let config = PingConfig { neighbour: NodeId(1 - name), interval };
-        world.add(u64::from(name), config, DiskProfile::default());
+    for index in 0..2 {
+        let config = PingConfig { neighbour: NodeId(1 - index), interval };
+        world.add(u64::from(index), config, DiskProfile::default());
     }
     world.start(NodeId(0), &mut out);
     world.start(NodeId(1), &mut out);
@@ -26,50 +26,51 @@ fn run(world: &mut World<Ping>, until: Time, out: &mut Vec<Event<Ping>>) {
 
 #[test]
 fn runs_and_clones_are_deterministic() {
-    let (mut world, mut out) = pair(Duration::ZERO);
+    let (mut world, mut out) = two_nodes(Duration::ZERO);
     run(&mut world, Time(50_000), &mut out);
     let mut copy = world.clone();
     run(&mut world, Time(90_000), &mut out);
     run(&mut copy, Time(90_000), &mut Vec::new());
     assert_eq!(world.hash(), copy.hash());
-    let (mut again, mut out) = pair(Duration::ZERO);
-    run(&mut again, Time(90_000), &mut out);
-    assert_eq!(world.hash(), again.hash());
+    let (mut rerun, mut out) = two_nodes(Duration::ZERO);
+    run(&mut rerun, Time(90_000), &mut out);
+    assert_eq!(world.hash(), rerun.hash());
     assert!(world.seq() > 100);
 }
 
 #[test]
-fn a_new_node_does_not_change_what_the_others_draw() {
-    let dues = |more: bool| {
-        let (mut world, mut out) = pair(Duration::millis(10));
-        if more {
+fn adding_a_node_does_not_perturb_other_rng_streams() {
+    let event_times = |add_third_node: bool| {
+        let (mut world, mut out) = two_nodes(Duration::millis(10));
+        if add_third_node {
             let config = PingConfig { neighbour: NodeId(2), interval: Duration::millis(3) };
             let third = world.add(99, config, DiskProfile::default());
             world.start(third, &mut out);
         }
         run(&mut world, Time(200_000), &mut out);
-        let of_old = |event: &&Event<Ping>| event.node.0 < 2;
-        out.iter().filter(of_old).map(|event| (event.at, event.node)).collect::<Vec<_>>()
+        let on_original_nodes = |event: &&Event<Ping>| event.node.0 < 2;
+        out.iter().filter(on_original_nodes).map(|event| (event.at, event.node)).collect::<Vec<_>>()
     };
-    assert_eq!(dues(false), dues(true));
+    assert_eq!(event_times(false), event_times(true));
 }
 
 #[test]
 fn persist_defers_later_effects() {
-    let (mut world, mut out) = pair(Duration::millis(500));
+    let (mut world, mut out) = two_nodes(Duration::millis(500));
     world.request(NodeId(0), 42, &mut out);
     assert!(!out.iter().any(|event| matches!(event.kind, SimEventKind::Replied { .. })));
     assert_eq!(world.durable(NodeId(0)), Some(&0));
     run(&mut world, Time(100_000), &mut out);
-    let landed = out.iter().find(|event| matches!(event.kind, SimEventKind::WriteCompleted { .. }));
+    let completed =
+        out.iter().find(|event| matches!(event.kind, SimEventKind::WriteCompleted { .. }));
     let replied = out.iter().find(|event| matches!(event.kind, SimEventKind::Replied { .. }));
-    assert_eq!(landed.map(|event| event.seq), replied.map(|event| event.cause));
+    assert_eq!(completed.map(|event| event.seq), replied.map(|event| event.cause));
     assert_eq!(world.durable(NodeId(0)), Some(&42));
 }
 
 #[test]
 fn fence_waits_for_earlier_writes() {
-    let (mut world, mut out) = pair(Duration::millis(500));
+    let (mut world, mut out) = two_nodes(Duration::millis(500));
     let replies = |out: &[Event<Ping>]| -> Vec<u32> {
         let reply = |event: &Event<Ping>| match event.kind {
             SimEventKind::Replied { reply, .. } => Some(reply),
@@ -90,7 +91,7 @@ fn fence_waits_for_earlier_writes() {
 
 #[test]
 fn crash_drops_fenced_effects() {
-    let (mut world, mut out) = pair(Duration::millis(500));
+    let (mut world, mut out) = two_nodes(Duration::millis(500));
     world.request(NodeId(0), 42, &mut out);
     world.request(NodeId(0), 0, &mut out);
     world.crash(NodeId(0), &mut out);
@@ -100,7 +101,7 @@ fn crash_drops_fenced_effects() {
 
 #[test]
 fn crash_drops_pending_write_and_reply() {
-    let (mut world, mut out) = pair(Duration::millis(500));
+    let (mut world, mut out) = two_nodes(Duration::millis(500));
     world.request(NodeId(0), 42, &mut out);
     world.crash(NodeId(0), &mut out);
     run(&mut world, Time(100_000), &mut out);
@@ -110,7 +111,7 @@ fn crash_drops_pending_write_and_reply() {
 
 #[test]
 fn crash_tears_in_flight_write() {
-    let (mut world, mut out) = pair(Duration::millis(500));
+    let (mut world, mut out) = two_nodes(Duration::millis(500));
     world.enable_torn_writes(NodeId(0), &mut out);
     world.request(NodeId(0), 0x0001_0002, &mut out);
     world.crash(NodeId(0), &mut out);
@@ -119,11 +120,11 @@ fn crash_tears_in_flight_write() {
 
 #[test]
 fn lying_fsync_loses_acked_write() {
-    let (mut world, mut out) = pair(Duration::millis(500));
-    let lie = Some(Duration::seconds(1));
+    let (mut world, mut out) = two_nodes(Duration::millis(500));
+    let lag = Some(Duration::seconds(1));
     world.set_disk(
         NodeId(0),
-        DiskProfile { durability_lag: lie, ..DiskProfile::default() },
+        DiskProfile { durability_lag: lag, ..DiskProfile::default() },
         &mut out,
     );
     world.request(NodeId(0), 42, &mut out);
@@ -132,23 +133,23 @@ fn lying_fsync_loses_acked_write() {
     let mut uncrashed = world.clone();
     world.crash(NodeId(0), &mut out);
     assert_eq!(world.durable(NodeId(0)), Some(&0));
-    assert!(
-        out.iter()
-            .any(|event| matches!(event.kind, SimEventKind::Fault(Fault::Unsynced { writes: 1 })))
-    );
+    assert!(out.iter().any(|event| matches!(
+        event.kind,
+        SimEventKind::Fault(Fault::UnsyncedWritesLost { writes: 1 })
+    )));
     run(&mut uncrashed, Time(2_000_000), &mut Vec::new());
     assert_eq!(uncrashed.durable(NodeId(0)), Some(&42));
 }
 
 #[test]
 fn resume_delivers_backlog() {
-    let (mut world, mut out) = pair(Duration::millis(10));
+    let (mut world, mut out) = two_nodes(Duration::millis(10));
     world.pause(NodeId(1), &mut out);
     run(&mut world, Time(100_000), &mut out);
     let delivered = |out: &[Event<Ping>]| {
-        let at_two = |event: &&Event<Ping>| event.node == NodeId(1);
+        let at_node_1 = |event: &&Event<Ping>| event.node == NodeId(1);
         out.iter()
-            .filter(at_two)
+            .filter(at_node_1)
             .filter(|event| matches!(event.kind, SimEventKind::Delivered { .. }))
             .count()
     };
@@ -160,7 +161,7 @@ fn resume_delivers_backlog() {
 
 #[test]
 fn losses_record_their_reason() {
-    let (mut world, mut out) = pair(Duration::millis(10));
+    let (mut world, mut out) = two_nodes(Duration::millis(10));
     world.crash(NodeId(1), &mut out);
     run(&mut world, Time(50_000), &mut out);
     world.start(NodeId(1), &mut out);
@@ -176,7 +177,7 @@ fn losses_record_their_reason() {
     run(&mut world, Time(90_000), &mut out);
     for expected in [LossReason::Down, LossReason::Partitioned] {
         assert!(out.iter().any(
-            |event| matches!(event.kind, SimEventKind::Lost { reason: why } if why == expected)
+            |event| matches!(event.kind, SimEventKind::Lost { reason } if reason == expected)
         ));
     }
 }
@@ -184,16 +185,16 @@ fn losses_record_their_reason() {
 #[test]
 fn messages_can_be_dropped_delayed_and_duplicated() {
     let arrivals = |fault: Option<MessageFault>| {
-        let (mut world, mut out) = pair(Duration::seconds(9));
+        let (mut world, mut out) = two_nodes(Duration::seconds(9));
         if let Some(fault) = fault {
             assert!(world.inject_message_fault(NodeId(0), NodeId(1), 0, fault, &mut out));
             assert!(!world.inject_message_fault(NodeId(0), NodeId(1), 7, fault, &mut out));
         }
         run(&mut world, Time(1_000_000), &mut out);
-        let at_two = |event: &&Event<Ping>| {
+        let at_node_1 = |event: &&Event<Ping>| {
             event.node == NodeId(1) && matches!(event.kind, SimEventKind::Delivered { .. })
         };
-        out.iter().filter(at_two).map(|event| event.at.0).collect::<Vec<_>>()
+        out.iter().filter(at_node_1).map(|event| event.at.0).collect::<Vec<_>>()
     };
     assert_eq!(arrivals(None).len(), 2);
     assert_eq!(arrivals(Some(MessageFault::Drop)).len(), 1);
@@ -202,78 +203,79 @@ fn messages_can_be_dropped_delayed_and_duplicated() {
     assert!(late.iter().any(|&at| at > 500_000), "{late:?}");
 }
 
-fn worker(message: Duration) -> (World<Ping>, Vec<Event<Ping>>) {
-    let (mut world, out) = pair(Duration::ZERO);
-    let change = NodeCostChange { message: Some(message), ..NodeCostChange::default() };
-    world.preset_work(NodeId(1), change);
+fn two_nodes_with_cpu_cost(per_message: Duration) -> (World<Ping>, Vec<Event<Ping>>) {
+    let (mut world, out) = two_nodes(Duration::ZERO);
+    let change = NodeCostChange { per_message: Some(per_message), ..NodeCostChange::default() };
+    world.preset_costs(NodeId(1), change);
     (world, out)
 }
 
 fn deliveries(out: &[Event<Ping>]) -> Vec<Time> {
-    let at_one = out.iter().filter(|event| event.node == NodeId(1));
-    at_one
+    let at_node_1 = out.iter().filter(|event| event.node == NodeId(1));
+    at_node_1
         .filter(|e| matches!(e.kind, SimEventKind::Delivered { .. }))
         .map(|event| event.at)
         .collect()
 }
 
 #[test]
-fn a_node_with_a_cost_takes_one_message_after_the_other() {
-    let (mut world, mut out) = worker(Duration::millis(10));
+fn cpu_cost_serializes_message_processing() {
+    let (mut world, mut out) = two_nodes_with_cpu_cost(Duration::millis(10));
     run(&mut world, Time(1_000_000), &mut out);
     let times = deliveries(&out);
     assert!((90..=100).contains(&times.len()), "{}", times.len());
     assert!(times.windows(2).all(|window| window[1].since(window[0]) >= Duration::millis(10)));
-    let load = world.load(NodeId(1)).unwrap_or_default();
+    let load = world.cpu_load(NodeId(1)).unwrap_or_default();
     assert!(
         load.busy_time > Duration::millis(950) && load.busy_time <= Duration::seconds(1),
         "{load:?}"
     );
     assert!(load.peak_queue_len >= 2, "{load:?}");
-    assert_eq!(world.load(NodeId(0)), None);
+    assert_eq!(world.cpu_load(NodeId(0)), None);
 }
 
 #[test]
-fn work_without_a_cost_changes_nothing() {
-    let (mut free, mut out) = pair(Duration::ZERO);
-    run(&mut free, Time(50_000), &mut out);
-    let (mut costless, mut out) = worker(Duration::ZERO);
-    run(&mut costless, Time(50_000), &mut out);
-    assert_eq!(free.hash(), costless.hash());
+fn zero_cpu_cost_preserves_trace_hash() {
+    let (mut baseline, mut out) = two_nodes(Duration::ZERO);
+    run(&mut baseline, Time(50_000), &mut out);
+    let (mut zero_cost, mut out) = two_nodes_with_cpu_cost(Duration::ZERO);
+    run(&mut zero_cost, Time(50_000), &mut out);
+    assert_eq!(baseline.hash(), zero_cost.hash());
 }
 
 #[test]
-fn a_slow_node_works_longer_on_each_message_until_it_is_no_longer_slow() {
-    let (mut world, mut out) = worker(Duration::millis(2));
-    let pace = |slow| NodeCostChange { slowdown: Some(slow), ..NodeCostChange::default() };
-    world.set_work(NodeId(1), pace(1_000), &mut out);
+fn slowdown_scales_service_time_until_reset() {
+    let (mut world, mut out) = two_nodes_with_cpu_cost(Duration::millis(2));
+    let slowdown =
+        |percent| NodeCostChange { slowdown_percent: Some(percent), ..NodeCostChange::default() };
+    world.set_costs(NodeId(1), slowdown(1_000), &mut out);
     run(&mut world, Time(1_000_000), &mut out);
     let times = deliveries(&out);
     assert!((40..=50).contains(&times.len()), "{}", times.len());
     assert!(times.windows(2).all(|window| window[1].since(window[0]) >= Duration::millis(20)));
     out.clear();
-    world.set_work(NodeId(1), pace(100), &mut out);
+    world.set_costs(NodeId(1), slowdown(100), &mut out);
     run(&mut world, Time(1_500_000), &mut out);
     assert!(deliveries(&out).len() > 150, "{}", deliveries(&out).len());
 }
 
 #[test]
 fn crash_clears_cpu_queue() {
-    let (mut world, mut out) = worker(Duration::millis(10));
+    let (mut world, mut out) = two_nodes_with_cpu_cost(Duration::millis(10));
     run(&mut world, Time(105_000), &mut out);
-    let waiting = world.load(NodeId(1)).unwrap_or_default().queue;
-    assert!(waiting > 0);
+    let queued = world.cpu_load(NodeId(1)).unwrap_or_default().queue_len;
+    assert!(queued > 0);
     out.clear();
     world.crash(NodeId(1), &mut out);
     let lost = out
         .iter()
         .filter(|e| matches!(e.kind, SimEventKind::Lost { reason: LossReason::Down }))
         .count();
-    assert_eq!(lost as u32, waiting);
-    let load = world.load(NodeId(1)).unwrap_or_default();
-    assert_eq!(load.queue, 0);
+    assert_eq!(lost as u32, queued);
+    let load = world.cpu_load(NodeId(1)).unwrap_or_default();
+    assert_eq!(load.queue_len, 0);
     run(&mut world, Time(500_000), &mut out);
-    let idle = world.load(NodeId(1)).unwrap_or_default();
+    let idle = world.cpu_load(NodeId(1)).unwrap_or_default();
     assert_eq!(idle.busy_time, load.busy_time, "a crashed node must not accumulate CPU time");
     world.start(NodeId(1), &mut out);
     out.clear();
@@ -283,19 +285,19 @@ fn crash_clears_cpu_queue() {
 
 #[test]
 fn pause_suspends_cpu() {
-    let (mut world, mut out) = worker(Duration::millis(10));
+    let (mut world, mut out) = two_nodes_with_cpu_cost(Duration::millis(10));
     run(&mut world, Time(105_000), &mut out);
-    let before = world.load(NodeId(1)).unwrap_or_default();
+    let before = world.cpu_load(NodeId(1)).unwrap_or_default();
     let last = deliveries(&out).last().copied().unwrap_or_default();
     world.pause(NodeId(1), &mut out);
     out.clear();
     run(&mut world, Time(400_000), &mut out);
-    assert_eq!(world.load(NodeId(1)).unwrap_or_default().busy_time, before.busy_time);
+    assert_eq!(world.cpu_load(NodeId(1)).unwrap_or_default().busy_time, before.busy_time);
     assert_eq!(deliveries(&out), []);
     world.resume(NodeId(1), &mut out);
     run(&mut world, Time(500_000), &mut out);
     let next = deliveries(&out).first().copied().unwrap_or_default();
     // Service time spent before the pause is not repeated.
-    let left = Duration::millis(10).0 - Time(105_000).since(last).0;
-    assert_eq!(next, Time(400_000) + Duration(left));
+    let remaining_micros = Duration::millis(10).0 - Time(105_000).since(last).0;
+    assert_eq!(next, Time(400_000) + Duration(remaining_micros));
 }

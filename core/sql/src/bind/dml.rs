@@ -133,7 +133,11 @@ impl Binder<'_> {
             let calls = &mut CallCollector::forbidden(ScalarContext::DoUpdate);
             let condition = self.bind_expr(filter, &scope, None, calls)?;
             self.require_boolean(&condition, filter.span)?;
-            exprs.push(BoundExpr::IsTruth(condition.into(), true, false));
+            exprs.push(BoundExpr::IsTruth {
+                operand: condition.into(),
+                truth: true,
+                negated: false,
+            });
         }
         let names = vec![String::new(); exprs.len()];
         Ok(RowProjection::new(self.columns, input_columns, exprs, names))

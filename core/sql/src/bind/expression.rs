@@ -120,64 +120,78 @@ impl Binder<'_> {
         let span = expr.span;
         match &expr.kind {
             ExprKind::Literal(value) => Ok(Expr::Literal(value.clone())),
-            ExprKind::Column(table, name) => scope.resolve(table.as_ref(), name).map(Expr::Column),
+            ExprKind::Column { table, name } => {
+                scope.resolve(table.as_ref(), name).map(Expr::Column)
+            }
             ExprKind::Chain(first, rest) => self.bind_chain(first, rest, span, scope, ctes, calls),
             ExprKind::And(parts) => self.bind_predicates(parts, scope, ctes, calls).map(Expr::And),
             ExprKind::Or(parts) => self.bind_predicates(parts, scope, ctes, calls).map(Expr::Or),
-            ExprKind::Not(it) => {
-                let condition = self.bind_boxed(it, scope, ctes, calls)?;
-                self.require_boolean(&condition, it.span)?;
+            ExprKind::Not(operand) => {
+                let condition = self.bind_boxed(operand, scope, ctes, calls)?;
+                self.require_boolean(&condition, operand.span)?;
                 Ok(Expr::Not(condition))
             }
-            ExprKind::Negate(it) => {
-                let negated = Expr::Negate(self.bind_boxed(it, scope, ctes, calls)?);
+            ExprKind::Negate(operand) => {
+                let negated = Expr::Negate(self.bind_boxed(operand, scope, ctes, calls)?);
                 // A negated literal may take a wider type, so it gets no range check.
-                let is_literal = matches!(it.kind, ExprKind::Literal(_));
+                let is_literal = matches!(operand.kind, ExprKind::Literal(_));
                 Ok(if is_literal { negated } else { self.range_checked(negated) })
             }
-            ExprKind::BitNot(it) => self.bind_boxed(it, scope, ctes, calls).map(Expr::BitNot),
-            ExprKind::IsNull(it, negated) => {
-                Ok(Expr::IsNull(self.bind_boxed(it, scope, ctes, calls)?, *negated))
+            ExprKind::BitNot(operand) => {
+                self.bind_boxed(operand, scope, ctes, calls).map(Expr::BitNot)
             }
-            ExprKind::IsTruth(it, truth, negated) => {
-                Ok(Expr::IsTruth(self.bind_boxed(it, scope, ctes, calls)?, *truth, *negated))
-            }
-            ExprKind::IsDistinct(operands, negated) => {
+            ExprKind::IsNull { operand, negated } => Ok(Expr::IsNull {
+                operand: self.bind_boxed(operand, scope, ctes, calls)?,
+                negated: *negated,
+            }),
+            ExprKind::IsTruth { operand, truth, negated } => Ok(Expr::IsTruth {
+                operand: self.bind_boxed(operand, scope, ctes, calls)?,
+                truth: *truth,
+                negated: *negated,
+            }),
+            ExprKind::IsDistinct { operands, negated } => {
                 let mut lhs = self.bind_expr(&operands.0, scope, ctes, calls)?;
                 let mut rhs = self.bind_expr(&operands.1, scope, ctes, calls)?;
                 self.coerce_comparison(&mut lhs, &mut rhs, span)?;
-                Ok(Expr::IsDistinct((lhs, rhs).into(), *negated))
+                Ok(Expr::IsDistinct { operands: (lhs, rhs).into(), negated: *negated })
             }
-            ExprKind::Between(operands, negated) => {
+            ExprKind::Between { operands, negated } => {
                 let mut value = self.bind_expr(&operands.0, scope, ctes, calls)?;
                 let mut low = self.bind_expr(&operands.1, scope, ctes, calls)?;
                 let mut high = self.bind_expr(&operands.2, scope, ctes, calls)?;
                 self.coerce_comparison(&mut value, &mut low, span)?;
                 self.coerce_comparison(&mut value, &mut high, span)?;
-                Ok(Expr::Between((value, low, high).into(), *negated))
+                Ok(Expr::Between { operands: (value, low, high).into(), negated: *negated })
             }
-            ExprKind::Row(_) => Err(SqlError::at(SqlState::FeatureNotSupported, span, "row constructors are only supported in comparisons")
-                .hint("for example, (a, b) = (1, 2)")),
-            ExprKind::Default => Err(SqlError::at(SqlState::SyntaxError,
+            ExprKind::Row(_) => Err(SqlError::at(
+                SqlState::FeatureNotSupported,
+                span,
+                "row constructors are only supported in comparisons",
+            )
+            .hint("for example, (a, b) = (1, 2)")),
+            ExprKind::Default => Err(SqlError::at(
+                SqlState::SyntaxError,
                 span,
                 "DEFAULT is not allowed in this context",
             )),
-            ExprKind::InList(it, list, negated) if matches!(it.kind, ExprKind::Row(_)) => {
-                let operands = row_comparison::expand_in_list(it, list, *negated, span)?;
-                self.bind_row_comparison(&operands, scope, ctes, calls)
+            ExprKind::InList { operand, list, negated }
+                if matches!(operand.kind, ExprKind::Row(_)) =>
+            {
+                let expanded = row_comparison::expand_in_list(operand, list, *negated, span)?;
+                self.bind_row_comparison(&expanded, scope, ctes, calls)
             }
-            ExprKind::InList(it, list, negated) => {
-                let mut value = self.bind_boxed(it, scope, ctes, calls)?;
+            ExprKind::InList { operand, list, negated } => {
+                let mut value = self.bind_boxed(operand, scope, ctes, calls)?;
                 let mut members = Vec::with_capacity(list.len());
                 for member in list {
                     let mut member = self.bind_expr(member, scope, ctes, calls)?;
                     self.coerce_comparison(&mut value, &mut member, span)?;
                     members.push(member);
                 }
-                Ok(Expr::In(value, members, *negated))
+                Ok(Expr::In { operand: value, list: members, negated: *negated })
             }
-            ExprKind::InSubquery(it, query, negated) => {
-                let mut value = self.bind_boxed(it, scope, ctes, calls)?;
+            ExprKind::InSubquery { operand, query, negated } => {
+                let mut value = self.bind_boxed(operand, scope, ctes, calls)?;
                 let mut plan = self.bind_single_column_query(query, span, scope, ctes)?;
                 if !self.dialect.is_sqlite() {
                     let mut column = Expr::Column(plan.columns[0]);
@@ -186,7 +200,7 @@ impl Binder<'_> {
                         *plan = self.coerce_columns(*plan, &[Some(data_type)], span)?;
                     }
                 }
-                Ok(Expr::InSubquery(value, plan, *negated))
+                Ok(Expr::InSubquery { operand: value, query: plan, negated: *negated })
             }
             ExprKind::Like(operands, options) => {
                 let text = self.bind_expr(&operands.0, scope, ctes, calls)?;
@@ -195,16 +209,17 @@ impl Binder<'_> {
                 let escape = escape.map(|it| self.bind_expr(it, scope, ctes, calls)).transpose()?;
                 let data_type = self.infer_type(&text).filter(|it| *it != Type::Text);
                 if let (Some(data_type), false) = (data_type, self.dialect.is_sqlite()) {
-                    let message = format!("operator does not exist: {} LIKE text", data_type.name());
+                    let message =
+                        format!("operator does not exist: {} LIKE text", data_type.name());
                     return Err(SqlError::at(SqlState::UndefinedFunction, span, message));
                 }
                 Ok(Expr::Like((text, pattern, escape).into(), *options))
             }
-            ExprKind::Case(operand, arms, otherwise) => {
-                self.bind_case(operand.as_deref(), arms, otherwise.as_deref(), scope, ctes, calls)
+            ExprKind::Case { operand, arms, else_result } => {
+                self.bind_case(operand.as_deref(), arms, else_result.as_deref(), scope, ctes, calls)
             }
-            ExprKind::Cast(it, data_type) => {
-                Ok(Expr::Cast(self.bind_boxed(it, scope, ctes, calls)?, *data_type))
+            ExprKind::Cast(operand, data_type) => {
+                Ok(Expr::Cast(self.bind_boxed(operand, scope, ctes, calls)?, *data_type))
             }
             ExprKind::Call(call) => self.bind_call(call, span, scope, ctes, calls),
             ExprKind::Subquery(query) => {
@@ -226,7 +241,8 @@ impl Binder<'_> {
     ) -> SqlResult<Box<LogicalPlan>> {
         let plan = self.bind_query(query, scope, ctes)?.plan;
         if plan.columns.len() != 1 {
-            let message = format!("subquery must return only one column, found {}", plan.columns.len());
+            let message =
+                format!("subquery must return only one column, found {}", plan.columns.len());
             return Err(SqlError::at(SqlState::SyntaxError, span, message));
         }
         self.resolve_unknown_types(&plan);
@@ -241,12 +257,10 @@ impl Binder<'_> {
         ctes: Option<&CteScope<'_>>,
         calls: &mut CallCollector,
     ) -> SqlResult<PlanExpr> {
-        self.row_comparisons += 1;
-        if self.row_comparisons > limits::MAX_ROW_COMPARISONS {
-            let message = format!(
-                "statement has more than {} row comparisons",
-                limits::MAX_ROW_COMPARISONS
-            );
+        self.row_comparison_count += 1;
+        if self.row_comparison_count > limits::MAX_ROW_COMPARISONS {
+            let message =
+                format!("statement has more than {} row comparisons", limits::MAX_ROW_COMPARISONS);
             return Err(SqlError::at(SqlState::StatementTooComplex, expanded.span, message));
         }
         self.bind_expr(expanded, scope, ctes, calls)
@@ -280,8 +294,8 @@ impl Binder<'_> {
         if let [(BinaryOp::Compare(comparison), right)] = rest
             && [first, right].iter().any(|it| matches!(it.kind, ExprKind::Row(_)))
         {
-            let operands = row_comparison::expand_comparison(*comparison, first, right, span)?;
-            return self.bind_row_comparison(&operands, scope, ctes, calls);
+            let expanded = row_comparison::expand_comparison(*comparison, first, right, span)?;
+            return self.bind_row_comparison(&expanded, scope, ctes, calls);
         }
         let mut left = self.bind_expr(first, scope, ctes, calls)?;
         if let [(BinaryOp::Compare(comparison), right)] = rest {
@@ -290,23 +304,25 @@ impl Binder<'_> {
             return Ok(Expr::Compare(*comparison, (left, right).into()));
         }
         let mut chain = Vec::with_capacity(rest.len());
-        for (op, next) in rest {
-            chain.push((*op, self.bind_expr(next, scope, ctes, calls)?));
+        for (op, operand) in rest {
+            chain.push((*op, self.bind_expr(operand, scope, ctes, calls)?));
         }
         if !self.dialect.is_sqlite() && self.is_temporal_chain(&left, &chain) {
             return self.bind_temporal_chain(left, chain, span);
         }
-        if let (Some((BinaryOp::Concat, next)), false) = (chain.first(), self.dialect.is_sqlite())
-            && let (Some(lhs), Some(rhs)) = (self.infer_type(&left), self.infer_type(next))
+        if let (Some((BinaryOp::Concat, operand)), false) =
+            (chain.first(), self.dialect.is_sqlite())
+            && let (Some(lhs), Some(rhs)) = (self.infer_type(&left), self.infer_type(operand))
             && ![lhs, rhs].iter().any(|it| matches!(it, Type::Text | Type::Bytes))
         {
             let message = format!("operator does not exist: {} || {}", lhs.name(), rhs.name());
-            return Err(SqlError::at(SqlState::UndefinedFunction, span, message).hint("cast one operand to text, as in x::text"));
+            return Err(SqlError::at(SqlState::UndefinedFunction, span, message)
+                .hint("cast one operand to text, as in x::text"));
         }
         let data_type = self.numeric_chain_type(&left, &chain).filter(|it| it.is_number());
         let data_type = data_type.unwrap_or(Type::BigInt);
-        for (op, next) in &mut chain {
-            self.require_numeric(*op, next, data_type, span)?;
+        for (op, operand) in &mut chain {
+            self.require_numeric(*op, operand, data_type, span)?;
         }
         if let Some((op, _)) = chain.first() {
             self.require_numeric(*op, &mut left, data_type, span)?;
@@ -328,8 +344,13 @@ impl Binder<'_> {
         self.coerce_literal(expr, data_type, span)?;
         match self.infer_type(expr) {
             Some(data_type) if !data_type.is_number() => {
-                let message = format!("operator {} does not exist for type {}", op.symbol(), data_type.name());
-                Err(SqlError::at(SqlState::UndefinedFunction, span, message).hint("use || to concatenate strings"))
+                let message = format!(
+                    "operator {} does not exist for type {}",
+                    op.symbol(),
+                    data_type.name()
+                );
+                Err(SqlError::at(SqlState::UndefinedFunction, span, message)
+                    .hint("use || to concatenate strings"))
             }
             _ => Ok(()),
         }
@@ -339,7 +360,7 @@ impl Binder<'_> {
         &mut self,
         operand: Option<&ast::Expr>,
         arms: &[(ast::Expr, ast::Expr)],
-        otherwise: Option<&ast::Expr>,
+        else_result: Option<&ast::Expr>,
         scope: &Scope<'_>,
         ctes: Option<&CteScope<'_>>,
         calls: &mut CallCollector,
@@ -354,14 +375,14 @@ impl Binder<'_> {
             }
             pairs.push((condition, self.bind_expr(then, scope, ctes, calls)?));
         }
-        let mut otherwise =
-            otherwise.map(|it| self.bind_boxed(it, scope, ctes, calls)).transpose()?;
+        let mut else_result =
+            else_result.map(|it| self.bind_boxed(it, scope, ctes, calls)).transpose()?;
         if let Some(span) = arms.first().map(|it| it.1.span) {
             let results = pairs.iter_mut().map(|it| &mut it.1);
-            let mut results: Vec<_> = results.chain(otherwise.as_deref_mut()).collect();
+            let mut results: Vec<_> = results.chain(else_result.as_deref_mut()).collect();
             self.unify_types(&mut results, span)?;
         }
-        Ok(Expr::Case(operand, pairs, otherwise))
+        Ok(Expr::Case { operand, arms: pairs, otherwise: else_result })
     }
 
     fn bind_call(
@@ -376,19 +397,21 @@ impl Binder<'_> {
         if let Some(over) = &call.over {
             return self.bind_window_call(call, over, span, scope, ctes, calls);
         }
-        let args = call.arguments.len();
+        let arg_count = call.arguments.len();
         if let Some((function, min_args, max_args)) =
-            Function::from_name(&name.text, args, self.dialect)
+            Function::from_name(&name.text, arg_count, self.dialect)
         {
-            if args < min_args || args > max_args || call.star {
-                return Err(argument_count_error(&name.text, min_args, max_args, args, span));
+            if arg_count < min_args || arg_count > max_args || call.star {
+                return Err(argument_count_error(&name.text, min_args, max_args, arg_count, span));
             }
             if call.distinct || call.filter.is_some() {
-                let message =
-                    format!("DISTINCT or FILTER specified, but {} is not an aggregate function", name.text);
+                let message = format!(
+                    "DISTINCT or FILTER specified, but {} is not an aggregate function",
+                    name.text
+                );
                 return Err(SqlError::at(SqlState::WrongObjectType, span, message));
             }
-            let mut args = Vec::with_capacity(args);
+            let mut args = Vec::with_capacity(arg_count);
             for argument in &call.arguments {
                 args.push(self.bind_expr(argument, scope, ctes, calls)?);
             }
@@ -409,10 +432,8 @@ impl Binder<'_> {
                 (Function::Round | Function::Trunc, [number, _])
                     if self.infer_type(number) == Some(Type::Real) && !self.dialect.is_sqlite() =>
                 {
-                    let message = format!(
-                        "function {}(double precision, integer) does not exist",
-                        name.text
-                    );
+                    let message =
+                        format!("function {}(double precision, integer) does not exist", name.text);
                     return Err(SqlError::at(SqlState::UndefinedFunction, span, message)
                         .hint(format!("cast the argument, as in {}(x::numeric, 2)", name.text)));
                 }
@@ -427,7 +448,11 @@ impl Binder<'_> {
                 let message = format!("window function {} requires an OVER clause", name.text);
                 return Err(SqlError::at(SqlState::WrongObjectType, span, message));
             }
-            let error = SqlError::at(SqlState::UndefinedFunction, name.span, format!("function {} does not exist", name.text));
+            let error = SqlError::at(
+                SqlState::UndefinedFunction,
+                name.span,
+                format!("function {} does not exist", name.text),
+            );
             return Err(error.with_suggestion(nearest(&name.text, Function::names())));
         };
         if let Some(context) = calls.forbidden_in {
@@ -455,7 +480,11 @@ impl Binder<'_> {
             return Err(argument_count_error(name, 1, max_args, call.arguments.len(), span));
         }
         if call.distinct && call.arguments.len() == 2 && self.dialect.is_sqlite() {
-            return Err(SqlError::at(SqlState::SyntaxError, span, "DISTINCT aggregates must have exactly one argument"));
+            return Err(SqlError::at(
+                SqlState::SyntaxError,
+                span,
+                "DISTINCT aggregates must have exactly one argument",
+            ));
         }
         let mut inner = CallCollector::forbidden(ScalarContext::AggregateArgument);
         let mut args = Vec::new();
@@ -465,8 +494,10 @@ impl Binder<'_> {
         let mut referenced = ColumnSet::default();
         args.iter().for_each(|it| referenced.add_expr(it));
         if !self.dialect.is_sqlite() && scope.has_only_outer_references(&referenced) {
-            let message = format!("aggregate {name} over only outer query columns is not supported");
-            return Err(SqlError::at(SqlState::FeatureNotSupported, span, message).hint("compute the aggregate in the outer query and refer to it by an alias"));
+            let message =
+                format!("aggregate {name} over only outer query columns is not supported");
+            return Err(SqlError::at(SqlState::FeatureNotSupported, span, message)
+                .hint("compute the aggregate in the outer query and refer to it by an alias"));
         }
         let filter = if call.filter.is_some() { args.pop() } else { None };
         let separator = if args.len() == 2 { args.pop() } else { None };
@@ -474,9 +505,10 @@ impl Binder<'_> {
         if let (Some(data_type), false) =
             (argument.as_ref().and_then(|it| self.infer_type(it)), self.dialect.is_sqlite())
         {
-            let sums = matches!(function, Aggregate::Sum | Aggregate::Avg);
-            if sums && !data_type.is_number() && data_type != Type::Interval {
-                return Err(SqlError::at(SqlState::UndefinedFunction,
+            let is_sum_or_avg = matches!(function, Aggregate::Sum | Aggregate::Avg);
+            if is_sum_or_avg && !data_type.is_number() && data_type != Type::Interval {
+                return Err(SqlError::at(
+                    SqlState::UndefinedFunction,
                     span,
                     format!("function {name}({}) does not exist", data_type.name()),
                 ));
@@ -509,20 +541,39 @@ impl Binder<'_> {
         self.eval_row_count(expr, "OFFSET", SqlState::InvalidRowCountInResultOffsetClause)
     }
 
-    fn eval_row_count(&mut self, expr: Option<&ast::Expr>, clause: &str, state_if_negative: SqlState) -> SqlResult<Option<u64>> {
+    fn eval_row_count(
+        &mut self,
+        expr: Option<&ast::Expr>,
+        clause: &str,
+        state_if_negative: SqlState,
+    ) -> SqlResult<Option<u64>> {
         let Some(expr) = expr else { return Ok(None) };
         match self.eval_constant(expr)? {
             Value::Null => Ok(None),
             Value::Integer(count) if count >= 0 => Ok(Some(count as u64)),
             // In SQLite a negative value means no limit.
             Value::Integer(_) if self.dialect.is_sqlite() => Ok(None),
-            Value::Integer(_) => Err(SqlError::at(state_if_negative, expr.span, format!("{clause} must not be negative"))),
-            _ => Err(SqlError::at(SqlState::DatatypeMismatch, expr.span, format!("argument of {clause} must be type bigint"))),
+            Value::Integer(_) => Err(SqlError::at(
+                state_if_negative,
+                expr.span,
+                format!("{clause} must not be negative"),
+            )),
+            _ => Err(SqlError::at(
+                SqlState::DatatypeMismatch,
+                expr.span,
+                format!("argument of {clause} must be type bigint"),
+            )),
         }
     }
 }
 
-pub(super) fn argument_count_error(function: &str, min_args: usize, max_args: usize, found: usize, span: Span) -> SqlError {
+pub(super) fn argument_count_error(
+    function: &str,
+    min_args: usize,
+    max_args: usize,
+    found: usize,
+    span: Span,
+) -> SqlError {
     let (qualifier, expected) = if min_args == max_args {
         ("", min_args)
     } else if found > max_args {
@@ -531,7 +582,8 @@ pub(super) fn argument_count_error(function: &str, min_args: usize, max_args: us
         ("at least ", min_args)
     };
     let noun = if expected == 1 { "argument" } else { "arguments" };
-    let message = format!("function {function} expects {qualifier}{expected} {noun}, found {found}");
+    let message =
+        format!("function {function} expects {qualifier}{expected} {noun}, found {found}");
     SqlError::at(SqlState::UndefinedFunction, span, message)
 }
 

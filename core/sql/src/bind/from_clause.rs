@@ -62,7 +62,7 @@ impl Binder<'_> {
         ctes: Option<&CteScope<'_>>,
     ) -> SqlResult<BoundFrom> {
         let mut left = self.bind_table_ref(&from.first, lateral_scope, outer_scope, ctes)?;
-        let mut absorbed_preceding = false;
+        let mut includes_preceding_items = false;
         if may_be_lateral(&from.first) && references_any(&left.0, plans) {
             left.0 = lateral_join(
                 inner_join(core::mem::take(plans), Vec::new()),
@@ -70,13 +70,13 @@ impl Binder<'_> {
                 Vec::new(),
                 false,
             );
-            absorbed_preceding = true;
+            includes_preceding_items = true;
         }
         for join in &from.joins {
             let allows_lateral = matches!(join.kind, JoinKind::Inner | JoinKind::Left);
             if !may_be_lateral(&join.source) {
                 let right = self.bind_table_ref(&join.source, lateral_scope, outer_scope, ctes)?;
-                if absorbed_preceding && !allows_lateral {
+                if includes_preceding_items && !allows_lateral {
                     return Err(lateral_join_error(join));
                 }
                 left = self.bind_join(left, right, join, false, outer_scope, ctes)?;
@@ -89,10 +89,10 @@ impl Binder<'_> {
             if references_any(&right.0, plans) {
                 plans.push(left.0);
                 left.0 = inner_join(core::mem::take(plans), Vec::new());
-                absorbed_preceding = true;
+                includes_preceding_items = true;
             }
             let is_lateral = references_any(&right.0, core::slice::from_ref(&left.0));
-            if (is_lateral || absorbed_preceding) && !allows_lateral {
+            if (is_lateral || includes_preceding_items) && !allows_lateral {
                 return Err(lateral_join_error(join));
             }
             left = self.bind_join(left, right, join, is_lateral, outer_scope, ctes)?;
@@ -131,8 +131,12 @@ impl Binder<'_> {
         relations.append(&mut right_relations);
         if let JoinConstraint::On(condition) = &join.on {
             let scope = Scope { relations, parent: Some(outer_scope) };
-            let bound =
-                self.bind_expr(condition, &scope, ctes, &mut CallCollector::forbidden(ScalarContext::JoinCondition))?;
+            let bound = self.bind_expr(
+                condition,
+                &scope,
+                ctes,
+                &mut CallCollector::forbidden(ScalarContext::JoinCondition),
+            )?;
             self.require_boolean(&bound, condition.span)?;
             relations = scope.relations;
             split_conjuncts(bound, &mut on);
@@ -151,11 +155,12 @@ impl Binder<'_> {
         let mut columns = Vec::new();
         for (name, left_column, right_column) in merged {
             for source in &mut relations {
-                let same = source
+                let joined_columns = source
                     .columns
                     .iter_mut()
                     .filter(|it| it.id == left_column || it.id == right_column);
-                same.filter(|it| it.name == name)
+                joined_columns
+                    .filter(|it| it.name == name)
                     .for_each(|it| it.visibility = ColumnVisibility::QualifiedOnly);
             }
             let (mut left_column, mut right_column) =
@@ -191,7 +196,11 @@ impl Binder<'_> {
         let (bound, name) = match &source.kind {
             TableRefKind::NestedJoin(from) => {
                 if let Some(alias) = &source.alias {
-                    return Err(SqlError::at(SqlState::FeatureNotSupported, alias.span, "aliases on parenthesized joins are not supported"));
+                    return Err(SqlError::at(
+                        SqlState::FeatureNotSupported,
+                        alias.span,
+                        "aliases on parenthesized joins are not supported",
+                    ));
                 }
                 return self.bind_table_with_joins(
                     from,
@@ -273,9 +282,8 @@ impl Binder<'_> {
                 name.text,
                 args.len()
             );
-            return Err(
-                SqlError::at(SqlState::UndefinedFunction, name.span, message).hint("only generate_series(start, stop [, step]) is supported")
-            );
+            return Err(SqlError::at(SqlState::UndefinedFunction, name.span, message)
+                .hint("only generate_series(start, stop [, step]) is supported"));
         }
         // Start, stop and step; the step defaults to 1.
         let mut numbers = [1; 3].map(|number| Expr::Literal(Value::Integer(number)));
@@ -291,11 +299,19 @@ impl Binder<'_> {
                 number => self.infer_type(number).is_none_or(Type::is_integer),
             };
             if !is_integer {
-                return Err(SqlError::at(SqlState::FeatureNotSupported, expr.span, "generate_series only supports integer arguments"));
+                return Err(SqlError::at(
+                    SqlState::FeatureNotSupported,
+                    expr.span,
+                    "generate_series only supports integer arguments",
+                ));
             }
         }
         if numbers[2] == Expr::Literal(Value::Integer(0)) {
-            return Err(SqlError::at(SqlState::InvalidParameterValue, args[2].span, "step size cannot equal zero"));
+            return Err(SqlError::at(
+                SqlState::InvalidParameterValue,
+                args[2].span,
+                "step size cannot equal zero",
+            ));
         }
         let data_type = self.common_type(numbers.iter()).or(Some(Type::Integer));
         let id = self.add_column(ColumnInfo { name: name.text.clone(), data_type, source: None });
@@ -334,7 +350,7 @@ impl Binder<'_> {
         let statement_ctes = &catalog.statement_ctes[..self.visible_statement_ctes];
         if let Some(i) = statement_ctes.iter().rposition(|it| it.name.text == name.text) {
             let cte = &statement_ctes[i];
-            let preceding = core::mem::replace(&mut self.visible_statement_ctes, i);
+            let saved_cte_count = core::mem::replace(&mut self.visible_statement_ctes, i);
             let bound = self.bind_nested(name.span, |binder| {
                 if cte.recursive {
                     return binder.bind_recursive_cte(
@@ -344,7 +360,7 @@ impl Binder<'_> {
                 }
                 binder.bind_query(&cte.query, &Scope::default(), None)
             });
-            self.visible_statement_ctes = preceding;
+            self.visible_statement_ctes = saved_cte_count;
             let mut bound = bound?;
             apply_column_aliases(&mut bound, &cte.columns)?;
             return Ok(Some(bound));
@@ -353,13 +369,13 @@ impl Binder<'_> {
             return Ok(None);
         };
         // The statement's CTEs are not visible inside a view.
-        let preceding = core::mem::take(&mut self.visible_statement_ctes);
+        let saved_cte_count = core::mem::take(&mut self.visible_statement_ctes);
         let bound = self.bind_nested(name.span, |binder| {
             // Error spans refer to the view's definition; they are replaced below.
             let bound = binder.bind_query(&view.query, &Scope::default(), None);
             bound.map_err(|it| it.with_context(&format!("view {}", name.text)))
         });
-        self.visible_statement_ctes = preceding;
+        self.visible_statement_ctes = saved_cte_count;
         let mut bound = bound.map_err(|it| it.with_span(name.span))?;
         apply_column_aliases(&mut bound, &view.columns)?;
         Ok(Some(bound))
@@ -373,8 +389,10 @@ impl Binder<'_> {
         self.count_table_ref()?;
         self.depth += 1;
         if self.depth > limits::MAX_QUERY_DEPTH {
-            let message =
-                format!("views and CTEs are nested more than {} levels deep", limits::MAX_QUERY_DEPTH);
+            let message = format!(
+                "views and CTEs are nested more than {} levels deep",
+                limits::MAX_QUERY_DEPTH
+            );
             return Err(SqlError::at(SqlState::StatementTooComplex, span, message));
         }
         let bound = bind(self);
@@ -385,11 +403,14 @@ impl Binder<'_> {
 
 pub(super) fn apply_column_aliases(bound: &mut BoundQuery, names: &[Ident]) -> SqlResult<()> {
     if let Some(extra) = names.get(bound.names.len()) {
-        let message = format!("too many column names specified: the query has {} column(s)", bound.names.len());
+        let message = format!(
+            "too many column names specified: the query has {} column(s)",
+            bound.names.len()
+        );
         return Err(SqlError::at(SqlState::InvalidColumnReference, extra.span, message));
     }
-    for (name, new) in bound.names.iter_mut().zip(names) {
-        name.clone_from(&new.text);
+    for (name, alias) in bound.names.iter_mut().zip(names) {
+        name.clone_from(&alias.text);
     }
     Ok(())
 }
@@ -400,11 +421,12 @@ fn aliased_names<'n>(
 ) -> SqlResult<Vec<String>> {
     let mut names: Vec<String> = names.map(String::from).collect();
     if let Some(extra) = source.columns.get(names.len()) {
-        let message = format!("too many column aliases specified: the table has {} column(s)", names.len());
+        let message =
+            format!("too many column aliases specified: the table has {} column(s)", names.len());
         return Err(SqlError::at(SqlState::InvalidColumnReference, extra.span, message));
     }
-    for (name, new) in names.iter_mut().zip(&source.columns) {
-        name.clone_from(&new.text);
+    for (name, alias) in names.iter_mut().zip(&source.columns) {
+        name.clone_from(&alias.text);
     }
     Ok(names)
 }
@@ -428,23 +450,28 @@ pub(super) fn check_unique_aliases(
     sources: &[TableWithJoins],
 ) -> SqlResult<()> {
     for (i, source) in visible.iter().enumerate() {
-        let same = visible[..i].iter().any(|it| it.name.is_some() && it.name == source.name);
-        if let (true, Some(name)) = (same, &source.name) {
-            let span = sources.iter().flat_map(|it| {
+        let is_duplicate =
+            visible[..i].iter().any(|it| it.name.is_some() && it.name == source.name);
+        if let (true, Some(name)) = (is_duplicate, &source.name) {
+            let table_refs = sources.iter().flat_map(|it| {
                 core::iter::once(&it.first).chain(it.joins.iter().map(|join| &join.source))
             });
-            let span = span.last().map_or_else(Span::default, |it| it.span);
-            return Err(SqlError::at(SqlState::DuplicateAlias, span, format!("table name \"{name}\" specified more than once"))
-                .hint("use AS to give one of them an alias"));
+            let span = table_refs.last().map_or_else(Span::default, |it| it.span);
+            return Err(SqlError::at(
+                SqlState::DuplicateAlias,
+                span,
+                format!("table name \"{name}\" specified more than once"),
+            )
+            .hint("use AS to give one of them an alias"));
         }
     }
     Ok(())
 }
 
-pub(super) fn split_conjuncts(condition: PlanExpr, into: &mut Vec<PlanExpr>) {
+pub(super) fn split_conjuncts(condition: PlanExpr, conjuncts: &mut Vec<PlanExpr>) {
     match condition {
-        Expr::And(parts) => parts.into_iter().for_each(|it| split_conjuncts(it, into)),
-        condition => into.push(condition),
+        Expr::And(parts) => parts.into_iter().for_each(|it| split_conjuncts(it, conjuncts)),
+        condition => conjuncts.push(condition),
     }
 }
 
@@ -492,8 +519,12 @@ fn references_any(plan: &LogicalPlan, others: &[LogicalPlan]) -> bool {
 }
 
 fn lateral_join_error(join: &Join) -> SqlError {
-    SqlError::at(SqlState::InvalidColumnReference, join.source.span, "the combining JOIN type must be INNER or LEFT for a LATERAL reference")
-        .hint("rewrite the join as a LEFT JOIN")
+    SqlError::at(
+        SqlState::InvalidColumnReference,
+        join.source.span,
+        "the combining JOIN type must be INNER or LEFT for a LATERAL reference",
+    )
+    .hint("rewrite the join as a LEFT JOIN")
 }
 
 /// Builds a join that evaluates `right`, filtered by `on`, for each row of `left`.

@@ -68,10 +68,13 @@ impl Binder<'_> {
                 }
                 if !self.dialect.is_sqlite() && !self.is_functionally_dependent(id, &keys) {
                     let name = &self.columns[id as usize].name;
-                    let message = format!("column \"{name}\" must appear in the GROUP BY clause \
-                     or be used in an aggregate function");
-                    return Err(SqlError::at(SqlState::GroupingError, *span, message)
-                        .hint("add the column to GROUP BY, or wrap it in an aggregate such as max()"));
+                    let message = format!(
+                        "column \"{name}\" must appear in the GROUP BY clause \
+                     or be used in an aggregate function"
+                    );
+                    return Err(SqlError::at(SqlState::GroupingError, *span, message).hint(
+                        "add the column to GROUP BY, or wrap it in an aggregate such as max()",
+                    ));
                 }
                 // Take an ungrouped column from the group's first row.
                 available.insert(id);
@@ -93,8 +96,10 @@ impl Binder<'_> {
 
     /// Whether `keys` include the primary key of the column's table.
     fn is_functionally_dependent(&self, id: ColumnId, keys: &[PlanExpr]) -> bool {
-        let Some((table, _, first)) = &self.columns[id as usize].source else { return false };
-        let is_grouped = |i: &usize| keys.contains(&Expr::Column(first + *i as ColumnId));
+        let Some((table, _, first_column_id)) = &self.columns[id as usize].source else {
+            return false;
+        };
+        let is_grouped = |i: &usize| keys.contains(&Expr::Column(first_column_id + *i as ColumnId));
         table.indexes.iter().any(|index| index.primary && index.columns.iter().all(is_grouped))
     }
 }

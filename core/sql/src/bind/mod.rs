@@ -42,8 +42,8 @@ pub struct Binder<'c> {
     dialect: Dialect,
     /// Column metadata, indexed by `ColumnId`.
     pub columns: Vec<ColumnInfo>,
-    table_refs: usize,
-    row_comparisons: usize,
+    table_ref_count: usize,
+    row_comparison_count: usize,
     /// Nesting depth of view and CTE expansion.
     depth: u16,
     next_recursive_id: u32,
@@ -77,8 +77,8 @@ impl<'c> Binder<'c> {
             catalog,
             dialect,
             columns: Vec::new(),
-            table_refs: 0,
-            row_comparisons: 0,
+            table_ref_count: 0,
+            row_comparison_count: 0,
             depth: 0,
             next_recursive_id: 0,
             visible_statement_ctes,
@@ -92,8 +92,8 @@ impl<'c> Binder<'c> {
 
     /// Counts a reference to a table, view or CTE against `MAX_TABLE_REFS`.
     fn count_table_ref(&mut self) -> SqlResult<()> {
-        self.table_refs += 1;
-        if self.table_refs > limits::MAX_TABLE_REFS {
+        self.table_ref_count += 1;
+        if self.table_ref_count > limits::MAX_TABLE_REFS {
             let message = format!(
                 "statement has more than {} table references, including those in views",
                 limits::MAX_TABLE_REFS
@@ -113,11 +113,11 @@ impl<'c> Binder<'c> {
     /// Plans a table scan, with the row ID as the last column.
     pub fn bind_scan(&mut self, table: &Rc<Table>) -> SqlResult<LogicalPlan> {
         self.count_table_ref()?;
-        let first = self.columns.len() as ColumnId;
+        let first_column_id = self.columns.len() as ColumnId;
         let mut columns = Vec::with_capacity(table.columns.len() + 1);
         let types = table.columns.iter().map(|it| (it.name.as_str(), it.data_type));
         for (i, (name, data_type)) in types.chain([("rowid", Type::BigInt)]).enumerate() {
-            let source = Some((Rc::clone(table), i, first));
+            let source = Some((Rc::clone(table), i, first_column_id));
             let name = format!("{}.{name}", table.name);
             columns.push(self.add_column(ColumnInfo { name, data_type: Some(data_type), source }));
         }
@@ -137,11 +137,17 @@ impl<'c> Binder<'c> {
 
     /// Binds and evaluates an expression without column references.
     pub fn eval_constant(&mut self, expr: &Expr) -> SqlResult<Value> {
-        let bound =
-            self.bind_expr(expr, &Scope::default(), None, &mut CallCollector::forbidden(ScalarContext::Other))?;
+        let bound = self.bind_expr(
+            expr,
+            &Scope::default(),
+            None,
+            &mut CallCollector::forbidden(ScalarContext::Other),
+        )?;
         let value = compile_scalar(&bound, &[])
             .and_then(|compiled| evaluate_constant(&compiled, self.dialect));
-        value.map_err(|_| SqlError::at(SqlState::FeatureNotSupported, expr.span, "expected a constant expression"))
+        value.map_err(|_| {
+            SqlError::at(SqlState::FeatureNotSupported, expr.span, "expected a constant expression")
+        })
     }
 
     fn add_column(&mut self, info: ColumnInfo) -> ColumnId {
@@ -155,7 +161,11 @@ impl<'c> Binder<'c> {
     }
 
     fn unknown_table_error(&self, name: &Ident) -> SqlError {
-        let error = SqlError::at(SqlState::UndefinedTable, name.span, format!("relation \"{}\" does not exist", name.text));
+        let error = SqlError::at(
+            SqlState::UndefinedTable,
+            name.span,
+            format!("relation \"{}\" does not exist", name.text),
+        );
         error.with_suggestion(nearest(&name.text, self.catalog.relation_names()))
     }
 }

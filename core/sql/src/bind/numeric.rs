@@ -57,20 +57,20 @@ impl Binder<'_> {
         let is_non_arithmetic =
             |(op, _): &(BinaryOp, PlanExpr)| matches!(op, BinaryOp::Concat | BinaryOp::Compare(_));
         if self.dialect.is_sqlite() || rest.iter().any(is_non_arithmetic) {
-            return Expr::Chain(first.into(), rest);
+            return Expr::Chain { first: first.into(), rest };
         }
         let mut data_type = self.infer_type(&first);
         let (mut left, mut steps) = (first, Vec::with_capacity(rest.len()));
-        for (op, next) in rest {
-            let widened = wider_type(data_type, self.infer_type(&next));
+        for (op, operand) in rest {
+            let widened = wider_type(data_type, self.infer_type(&operand));
             if widened != data_type && !steps.is_empty() {
-                let before = core::mem::take(&mut steps);
-                left = self.range_checked(Expr::Chain(left.into(), before));
+                let narrower_steps = core::mem::take(&mut steps);
+                left = self.range_checked(Expr::Chain { first: left.into(), rest: narrower_steps });
             }
             data_type = widened;
-            steps.push((op, next));
+            steps.push((op, operand));
         }
-        self.range_checked(Expr::Chain(left.into(), steps))
+        self.range_checked(Expr::Chain { first: left.into(), rest: steps })
     }
 
     /// PostgreSQL defines some of these functions only for NUMERIC and DOUBLE PRECISION.

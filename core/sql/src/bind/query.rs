@@ -45,7 +45,7 @@ impl Binder<'_> {
         let offset = self.eval_offset(query.offset.as_ref())?.unwrap_or(0);
         if limit.is_some() || offset > 0 {
             let columns = bound.plan.columns.clone();
-            let operation = LogicalOp::Limit(bound.plan.into(), offset, limit);
+            let operation = LogicalOp::Limit { input: bound.plan.into(), offset, count: limit };
             bound.plan = LogicalPlan { operation, columns };
         }
         // Project away columns that only ORDER BY needed.
@@ -113,8 +113,15 @@ impl Binder<'_> {
         let mut types: Vec<Option<Type>> = vec![None; width];
         for row in rows {
             if row.len() != width {
-                let message = format!("VALUES lists must all be the same length: expected {width}, found {}", row.len());
-                return Err(SqlError::at(SqlState::SyntaxError, row.first().map_or(span, |it| it.span), message));
+                let message = format!(
+                    "VALUES lists must all be the same length: expected {width}, found {}",
+                    row.len()
+                );
+                return Err(SqlError::at(
+                    SqlState::SyntaxError,
+                    row.first().map_or(span, |it| it.span),
+                    message,
+                ));
             }
             let mut bound = Vec::with_capacity(width);
             for (expr, data_type) in row.iter().zip(&mut types) {
@@ -166,9 +173,10 @@ impl Binder<'_> {
     ) -> SqlResult<BoundQuery> {
         let (width, right_width) = (left.names.len(), right.names.len());
         if width != right_width {
-            let message =
-                format!("each query of a set operation must have the same number of columns: \
-                 expected {width}, found {right_width}");
+            let message = format!(
+                "each query of a set operation must have the same number of columns: \
+                 expected {width}, found {right_width}"
+            );
             return Err(SqlError::at(SqlState::SyntaxError, span, message));
         }
         let types = self.set_operation_types(&left, &right, span)?;
@@ -186,9 +194,8 @@ impl Binder<'_> {
         }
         *depth += 1;
         if *depth > MAX_SET_OP_DEPTH {
-            let message = format!(
-                "set operations are nested more than {MAX_SET_OP_DEPTH} levels deep"
-            );
+            let message =
+                format!("set operations are nested more than {MAX_SET_OP_DEPTH} levels deep");
             return Err(SqlError::at(SqlState::StatementTooComplex, span, message));
         }
         let mut columns = Vec::with_capacity(width);
@@ -214,7 +221,8 @@ impl Binder<'_> {
         let common = pairs.map(|(i, (lhs, rhs))| match (data_type(lhs), data_type(rhs)) {
             (Some(lhs), Some(rhs)) if !lhs.is_comparable_with(rhs) && !self.dialect.is_sqlite() => {
                 let (i, lhs, rhs) = (i + 1, lhs.name(), rhs.name());
-                let message = format!("set operation types {lhs} and {rhs} cannot be matched in column {i}");
+                let message =
+                    format!("set operation types {lhs} and {rhs} cannot be matched in column {i}");
                 Err(SqlError::at(SqlState::DatatypeMismatch, span, message))
             }
             (lhs, rhs) => Ok(wider_type(lhs, rhs)),
@@ -246,9 +254,12 @@ impl Binder<'_> {
         for key in order {
             let expr = match resolve_output_ref(&key.expr, &names, names.len())? {
                 Some(i) => Expr::Column(plan.columns[i]),
-                None => {
-                    self.bind_expr(&key.expr, &scope, ctes, &mut CallCollector::forbidden(ScalarContext::Other))?
-                }
+                None => self.bind_expr(
+                    &key.expr,
+                    &scope,
+                    ctes,
+                    &mut CallCollector::forbidden(ScalarContext::Other),
+                )?,
             };
             let Expr::Column(id) = expr else {
                 let message = "invalid UNION/INTERSECT/EXCEPT ORDER BY clause: only result \

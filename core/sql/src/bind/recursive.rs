@@ -23,7 +23,7 @@ pub(super) struct RecursiveReference {
     pub(super) name: String,
     /// ID and columns; `None` outside the recursive term.
     working_table: Option<(u32, Vec<Column>)>,
-    references: Cell<u32>,
+    reference_count: Cell<u32>,
 }
 
 impl Binder<'_> {
@@ -33,14 +33,24 @@ impl Binder<'_> {
         span: Span,
     ) -> SqlResult<BoundQuery> {
         let Some((cte_id, columns)) = &cte.working_table else {
-            let message = format!("recursive reference to query \"{}\" must not appear within \
-             its non-recursive term", cte.name);
+            let message = format!(
+                "recursive reference to query \"{}\" must not appear within \
+             its non-recursive term",
+                cte.name
+            );
             return Err(SqlError::at(SqlState::InvalidRecursion, span, message)
                 .hint("use the form: non-recursive-term UNION [ALL] recursive-term"));
         };
-        cte.references.set(cte.references.get() + 1);
-        if cte.references.get() > 1 {
-            return Err(SqlError::at(SqlState::InvalidRecursion, span, format!("recursive reference to query \"{}\" must not appear more than once", cte.name)));
+        cte.reference_count.set(cte.reference_count.get() + 1);
+        if cte.reference_count.get() > 1 {
+            return Err(SqlError::at(
+                SqlState::InvalidRecursion,
+                span,
+                format!(
+                    "recursive reference to query \"{}\" must not appear more than once",
+                    cte.name
+                ),
+            ));
         }
         let info = |(name, data_type): &Column| ColumnInfo {
             name: name.clone(),
@@ -66,74 +76,86 @@ impl Binder<'_> {
         let make_cte = |working_table| RecursiveReference {
             name: cte.name.text.clone(),
             working_table,
-            references: Cell::new(0),
+            reference_count: Cell::new(0),
         };
-        let forbidden = make_cte(None);
-        let outside = CteScope { ctes: &[], recursive: Some(&forbidden), parent: Some(preceding) };
+        let forbidden_reference = make_cte(None);
+        let base_scope =
+            CteScope { ctes: &[], recursive: Some(&forbidden_reference), parent: Some(preceding) };
         let Some(((operator, last), rest)) = query.rest.split_last() else {
-            return self.bind_query(query, &outer_scope, Some(&outside));
+            return self.bind_query(query, &outer_scope, Some(&base_scope));
         };
         if operator.kind != SetKind::Union {
-            return self.bind_query(query, &outer_scope, Some(&outside));
+            return self.bind_query(query, &outer_scope, Some(&base_scope));
         }
-        let inside = CteScope { ctes: &query.with, recursive: None, parent: Some(&outside) };
-        let mut base = self.bind_set_operations(&query.first, rest, &outer_scope, Some(&inside))?;
+        let body_scope = CteScope { ctes: &query.with, recursive: None, parent: Some(&base_scope) };
+        let mut base =
+            self.bind_set_operations(&query.first, rest, &outer_scope, Some(&body_scope))?;
         apply_column_aliases(&mut base, &cte.columns)?;
         let types = base.plan.columns.iter().map(|id| self.columns[*id as usize].data_type);
         let columns: Vec<_> = base.names.iter().cloned().zip(types).collect();
         let cte_id = self.next_recursive_id;
         self.next_recursive_id += 1;
-        let allowed = make_cte(Some((cte_id, columns.clone())));
-        let outside_allowed = CteScope { recursive: Some(&allowed), ..outside };
-        let inside = CteScope { parent: Some(&outside_allowed), ..inside };
-        let next = self.bind_query_term(last, &outer_scope, Some(&inside))?;
-        if allowed.references.get() == 0 {
-            return self.bind_query(query, &outer_scope, Some(&outside));
+        let allowed_reference = make_cte(Some((cte_id, columns.clone())));
+        let recursive_scope = CteScope { recursive: Some(&allowed_reference), ..base_scope };
+        let body_scope = CteScope { parent: Some(&recursive_scope), ..body_scope };
+        let recursive_term = self.bind_query_term(last, &outer_scope, Some(&body_scope))?;
+        if allowed_reference.reference_count.get() == 0 {
+            return self.bind_query(query, &outer_scope, Some(&base_scope));
         }
         let span = span_of(last);
-        if let Some(reason) = invalid_self_reference(&next.plan, cte_id) {
-            return Err(SqlError::at(SqlState::InvalidRecursion,
+        if let Some(reason) = invalid_self_reference(&recursive_term.plan, cte_id) {
+            return Err(SqlError::at(
+                SqlState::InvalidRecursion,
                 span,
-                format!("recursive reference to query \"{}\" must not appear {reason}", cte.name.text),
+                format!(
+                    "recursive reference to query \"{}\" must not appear {reason}",
+                    cte.name.text
+                ),
             ));
         }
         let is_sqlite = self.dialect.is_sqlite();
         let limit_expr = query.limit.as_ref().or(query.offset.as_ref()).filter(|_| !is_sqlite);
         if let Some(expr) = query.order_by.first().map(|it| &it.expr).or(limit_expr) {
             let message = "ORDER BY, LIMIT and OFFSET in a recursive query are not implemented";
-            return Err(
-                SqlError::at(SqlState::FeatureNotSupported, expr.span, message).hint("move the clause to the outer query")
-            );
+            return Err(SqlError::at(SqlState::FeatureNotSupported, expr.span, message)
+                .hint("move the clause to the outer query"));
         }
-        if next.names.len() != columns.len() {
-            let (one, other) = (next.names.len(), columns.len());
-            let message = format!("each UNION query must have the same number of columns: \
-             expected {other}, found {one}");
+        if recursive_term.names.len() != columns.len() {
+            let (found, expected) = (recursive_term.names.len(), columns.len());
+            let message = format!(
+                "each UNION query must have the same number of columns: \
+             expected {expected}, found {found}"
+            );
             return Err(SqlError::at(SqlState::SyntaxError, span, message));
         }
         let types: Vec<_> = columns.iter().map(|it| it.1).collect();
-        let next_plan = self.coerce_columns(next.plan, &types, span)?;
+        let recursive_plan = self.coerce_columns(recursive_term.plan, &types, span)?;
         let mut ids = Vec::with_capacity(columns.len());
-        for ((name, data_type), id) in columns.into_iter().zip(&next_plan.columns) {
-            let next_type = self.columns[*id as usize].data_type;
-            if let (Some(base_type), Some(recursive_type), false) = (data_type, next_type, is_sqlite)
-                && (!base_type.is_comparable_with(recursive_type) || base_type.is_integer() && !recursive_type.is_integer())
+        for ((name, data_type), id) in columns.into_iter().zip(&recursive_plan.columns) {
+            let recursive_column_type = self.columns[*id as usize].data_type;
+            if let (Some(base_type), Some(recursive_type), false) =
+                (data_type, recursive_column_type, is_sqlite)
+                && (!base_type.is_comparable_with(recursive_type)
+                    || base_type.is_integer() && !recursive_type.is_integer())
             {
                 let (base_type, recursive_type) = (base_type.name(), recursive_type.name());
-                let message = format!("column \"{name}\" has type {base_type} in the \
-                 non-recursive term but type {recursive_type} in the recursive term");
-                return Err(SqlError::at(SqlState::DatatypeMismatch, span, message).hint("cast the output of the non-recursive term to the correct type"));
+                let message = format!(
+                    "column \"{name}\" has type {base_type} in the \
+                 non-recursive term but type {recursive_type} in the recursive term"
+                );
+                return Err(SqlError::at(SqlState::DatatypeMismatch, span, message)
+                    .hint("cast the output of the non-recursive term to the correct type"));
             }
             ids.push(self.add_column(ColumnInfo {
                 name,
-                data_type: data_type.or(next_type),
+                data_type: data_type.or(recursive_column_type),
                 source: None,
             }));
         }
         let recursive = RecursiveCte {
             id: cte_id,
-            base: base.plan,
-            next: next_plan,
+            base_term: base.plan,
+            recursive_term: recursive_plan,
             union_all: operator.all,
             limit: None,
         };
@@ -143,7 +165,10 @@ impl Binder<'_> {
         let offset = self.eval_offset(query.offset.as_ref())?.unwrap_or(0);
         if limit.is_some() || offset > 0 {
             let columns = plan.columns.clone();
-            plan = LogicalPlan { operation: LogicalOp::Limit(plan.into(), offset, limit), columns };
+            plan = LogicalPlan {
+                operation: LogicalOp::Limit { input: plan.into(), offset, count: limit },
+                columns,
+            };
         }
         Ok(BoundQuery { plan, names: base.names })
     }

@@ -26,18 +26,28 @@ pub(super) fn expand_comparison(
     span: Span,
 ) -> SqlResult<Expr> {
     let (ExprKind::Row(left), ExprKind::Row(right)) = (&left.kind, &right.kind) else {
-        return Err(SqlError::at(SqlState::UndefinedFunction, span, "a row can only be compared with another row"));
+        return Err(SqlError::at(
+            SqlState::UndefinedFunction,
+            span,
+            "a row can only be compared with another row",
+        ));
     };
     if left.len() != right.len() {
-        let message = format!("unequal number of entries in row expressions: {} and {}", left.len(), right.len());
+        let message = format!(
+            "unequal number of entries in row expressions: {} and {}",
+            left.len(),
+            right.len()
+        );
         return Err(SqlError::at(SqlState::SyntaxError, span, message));
     }
     let pairs = || left.iter().zip(right);
-    let equal = |count: usize| -> Vec<Expr> {
+    let prefix_equalities = |count: usize| -> Vec<Expr> {
         pairs().take(count).map(|(a, b)| compare(Comparison::Equal, a, b, span)).collect()
     };
-    let strict = match op {
-        Comparison::Equal => return Ok(make_expr(ExprKind::And(equal(left.len())), span)),
+    let strict_op = match op {
+        Comparison::Equal => {
+            return Ok(make_expr(ExprKind::And(prefix_equalities(left.len())), span));
+        }
         Comparison::NotEqual => {
             let parts = pairs().map(|(a, b)| compare(op, a, b, span)).collect();
             return Ok(make_expr(ExprKind::Or(parts), span));
@@ -47,8 +57,8 @@ pub(super) fn expand_comparison(
     };
     let last = left.len() - 1;
     let disjunct = |(i, (lhs, rhs)): (usize, (&Expr, &Expr))| {
-        let mut parts = equal(i);
-        parts.push(compare(if i == last { op } else { strict }, lhs, rhs, span));
+        let mut parts = prefix_equalities(i);
+        parts.push(compare(if i == last { op } else { strict_op }, lhs, rhs, span));
         make_expr(ExprKind::And(parts), span)
     };
     Ok(make_expr(ExprKind::Or(pairs().enumerate().map(disjunct).collect()), span))
@@ -61,6 +71,7 @@ pub(super) fn expand_in_list(
     span: Span,
 ) -> SqlResult<Expr> {
     let equals = |rhs: &Expr| expand_comparison(Comparison::Equal, row, rhs, span);
-    let any = make_expr(ExprKind::Or(list.iter().map(equals).collect::<SqlResult<_>>()?), span);
-    Ok(if negated { make_expr(ExprKind::Not(any.into()), span) } else { any })
+    let disjunction =
+        make_expr(ExprKind::Or(list.iter().map(equals).collect::<SqlResult<_>>()?), span);
+    Ok(if negated { make_expr(ExprKind::Not(disjunction.into()), span) } else { disjunction })
 }

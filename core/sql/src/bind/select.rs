@@ -27,8 +27,12 @@ impl Binder<'_> {
         let (mut plan, relations) = self.bind_from(&select.from, outer_scope, ctes)?;
         let scope = Scope { relations, parent: Some(outer_scope) };
         if let Some(filter) = &select.filter {
-            let condition =
-                self.bind_expr(filter, &scope, ctes, &mut CallCollector::forbidden(ScalarContext::Where))?;
+            let condition = self.bind_expr(
+                filter,
+                &scope,
+                ctes,
+                &mut CallCollector::forbidden(ScalarContext::Where),
+            )?;
             self.require_boolean(&condition, filter.span)?;
             let mut conditions = Vec::new();
             split_conjuncts(condition, &mut conditions);
@@ -40,15 +44,16 @@ impl Binder<'_> {
         let mut calls = CallCollector::allowed(&select.windows);
         let (mut outputs, mut names) =
             self.bind_select_items(&select.items, &scope, ctes, &mut calls, select.span)?;
-        let visible = outputs.len();
+        let select_list_len = outputs.len();
         let keys = self.bind_group_keys(&select.group_by, &outputs, &names, &scope, ctes)?;
         reject_aggregate_keys(&keys, &calls, &select.group_by)?;
         let mut sort_positions = Vec::with_capacity(order.len());
         for key in order {
             let position =
                 self.find_or_add_output(&key.expr, &mut outputs, &names, &scope, ctes, &mut calls)?;
-            if position >= visible && select.distinct {
-                let message = "for SELECT DISTINCT, ORDER BY expressions must appear in select list";
+            if position >= select_list_len && select.distinct {
+                let message =
+                    "for SELECT DISTINCT, ORDER BY expressions must appear in select list";
                 return Err(SqlError::at(SqlState::InvalidColumnReference, key.expr.span, message));
             }
             sort_positions.push(position);
@@ -72,7 +77,11 @@ impl Binder<'_> {
             prefix_len < sort_positions.len() && !sort_positions[..prefix_len].contains(position)
         }) {
             let message = "SELECT DISTINCT ON expressions must match initial ORDER BY expressions";
-            return Err(SqlError::at(SqlState::InvalidColumnReference, order[prefix_len].expr.span, message));
+            return Err(SqlError::at(
+                SqlState::InvalidColumnReference,
+                order[prefix_len].expr.span,
+                message,
+            ));
         }
         let mut having = Vec::new();
         if let Some(condition) = &select.having {
@@ -82,7 +91,7 @@ impl Binder<'_> {
         }
         let mut windows = calls.windows.unwrap_or_default();
         if !keys.is_empty() || !calls.aggregates.is_empty() || !having.is_empty() {
-            let count = outputs.len();
+            let having_start = outputs.len();
             outputs.append(&mut having);
             let having_end = outputs.len();
             let window_exprs = windows.iter().flat_map(|(call, _)| call.exprs());
@@ -95,7 +104,7 @@ impl Binder<'_> {
                     *slot = expr;
                 }
             }
-            having = outputs.split_off(count);
+            having = outputs.split_off(having_start);
         }
         for (condition, _) in having {
             let mut conditions = Vec::new();
@@ -142,12 +151,12 @@ impl Binder<'_> {
                 operation: LogicalOp::DistinctOn(plan.into(), keys),
             };
         }
-        if !distinct_positions.is_empty() && columns.len() > visible {
-            let columns = columns[..visible].to_vec();
+        if !distinct_positions.is_empty() && columns.len() > select_list_len {
+            let columns = columns[..select_list_len].to_vec();
             let exprs = columns.iter().map(|id| Expr::Column(*id)).collect();
             plan = LogicalPlan { operation: LogicalOp::Project(plan.into(), exprs), columns };
         }
-        names.truncate(visible);
+        names.truncate(select_list_len);
         Ok(BoundQuery { plan, names })
     }
 
@@ -215,7 +224,7 @@ impl Binder<'_> {
         for item in items {
             match item {
                 SelectItem::Star(table, span) => {
-                    let before = outputs.len();
+                    let previous_len = outputs.len();
                     for relation in &scope.relations {
                         let matches_table = table
                             .as_ref()
@@ -234,7 +243,7 @@ impl Binder<'_> {
                             names.push(column.name.clone());
                         }
                     }
-                    if outputs.len() == before {
+                    if outputs.len() == previous_len {
                         return Err(empty_wildcard_error(table.as_ref(), *span, scope));
                     }
                 }
@@ -249,8 +258,11 @@ impl Binder<'_> {
             }
         }
         if outputs.len() > limits::MAX_COLUMNS {
-            let message =
-                format!("select list has {} entries; the limit is {}", outputs.len(), limits::MAX_COLUMNS);
+            let message = format!(
+                "select list has {} entries; the limit is {}",
+                outputs.len(),
+                limits::MAX_COLUMNS
+            );
             return Err(SqlError::at(SqlState::TooManyColumns, span, message));
         }
         Ok((outputs, names))
@@ -267,16 +279,21 @@ impl Binder<'_> {
         let mut keys: Vec<PlanExpr> = Vec::with_capacity(group.len());
         for expr in group {
             let is_column = match &expr.kind {
-                ExprKind::Column(None, name) => scope.resolve_local(None, name)?.is_some(),
+                ExprKind::Column { table: None, name } => {
+                    scope.resolve_local(None, name)?.is_some()
+                }
                 _ => false,
             };
             let position =
                 if is_column { None } else { resolve_output_ref(expr, names, outputs.len())? };
             let key = match position {
                 Some(position) => outputs[position].0.clone(),
-                None => {
-                    self.bind_expr(expr, scope, ctes, &mut CallCollector::forbidden(ScalarContext::GroupBy))?
-                }
+                None => self.bind_expr(
+                    expr,
+                    scope,
+                    ctes,
+                    &mut CallCollector::forbidden(ScalarContext::GroupBy),
+                )?,
             };
             if !keys.contains(&key) {
                 keys.push(key);
@@ -301,8 +318,12 @@ fn reject_aggregate_keys(
     }
     let span = group.first().map_or_else(Span::default, |first| first.span);
     let span = group.last().map_or(span, |last| span.through(last.span));
-    Err(SqlError::at(SqlState::GroupingError, span, "aggregate and window functions are not allowed in GROUP BY")
-        .hint("compute the value in a subquery to group by it"))
+    Err(SqlError::at(
+        SqlState::GroupingError,
+        span,
+        "aggregate and window functions are not allowed in GROUP BY",
+    )
+    .hint("compute the value in a subquery to group by it"))
 }
 
 /// Resolves an ordinal or output name in ORDER BY or GROUP BY.
@@ -322,7 +343,7 @@ pub(super) fn resolve_output_ref(
                 }
             }
         }
-        ExprKind::Column(None, name) => {
+        ExprKind::Column { table: None, name } => {
             Ok(names.iter().take(count).position(|it| *it == name.text))
         }
         _ => Ok(None),
@@ -331,10 +352,10 @@ pub(super) fn resolve_output_ref(
 
 fn default_column_name(expr: &ast::Expr) -> String {
     match &expr.kind {
-        ExprKind::Column(_, name) => name.text.clone(),
+        ExprKind::Column { name, .. } => name.text.clone(),
         ExprKind::Call(call) => call.name.text.clone(),
         ExprKind::Cast(inner, _) => default_column_name(inner),
-        ExprKind::Case(..) => "case".into(),
+        ExprKind::Case { .. } => "case".into(),
         ExprKind::Exists(_) => "exists".into(),
         _ => "?column?".into(),
     }
@@ -348,6 +369,10 @@ fn empty_wildcard_error(table: Option<&Ident>, span: Span, scope: &Scope<'_>) ->
             SqlError::at(SqlState::UndefinedTable, table.span, message)
                 .with_suggestion(shardlab_base::text::nearest(&table.text, names))
         }
-        None => SqlError::at(SqlState::SyntaxError, span, "SELECT * with no tables specified is not valid"),
+        None => SqlError::at(
+            SqlState::SyntaxError,
+            span,
+            "SELECT * with no tables specified is not valid",
+        ),
     }
 }

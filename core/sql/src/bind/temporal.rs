@@ -17,9 +17,9 @@ impl Binder<'_> {
         rest: &[(BinaryOp, PlanExpr)],
     ) -> bool {
         let is_arithmetic = |op: BinaryOp| !matches!(op, BinaryOp::Concat | BinaryOp::Compare(_));
-        let is_time = |expr: &PlanExpr| self.infer_type(expr).is_some_and(Type::is_temporal);
+        let is_temporal = |expr: &PlanExpr| self.infer_type(expr).is_some_and(Type::is_temporal);
         rest.iter().all(|(op, _)| is_arithmetic(*op))
-            && (is_time(first) || rest.iter().any(|(_, it)| is_time(it)))
+            && (is_temporal(first) || rest.iter().any(|(_, it)| is_temporal(it)))
     }
 
     pub(super) fn bind_temporal_chain(
@@ -41,13 +41,13 @@ impl Binder<'_> {
             if let (Some(data_type), Expr::Literal(Value::Text(_))) = (result_type, &*value) {
                 self.coerce_literal(value, literal_type(data_type), span)?;
             }
-            let next = self.infer_type(value);
-            if let (Some(data_type), Expr::Literal(Value::Text(_)), 0) = (next, &first, i) {
+            let operand_type = self.infer_type(value);
+            if let (Some(data_type), Expr::Literal(Value::Text(_)), 0) = (operand_type, &first, i) {
                 self.coerce_literal(&mut first, literal_type(data_type), span)?;
                 result_type = self.infer_type(&first);
             }
-            let (Some(left), Some(right)) = (result_type, next) else {
-                result_type = result_type.or(next);
+            let (Some(left), Some(right)) = (result_type, operand_type) else {
+                result_type = result_type.or(operand_type);
                 continue;
             };
             result_type = self.arithmetic_type(left, op, right);
@@ -57,6 +57,6 @@ impl Binder<'_> {
                 return Err(SqlError::at(SqlState::UndefinedFunction, span, message));
             }
         }
-        Ok(Expr::Chain(first.into(), rest))
+        Ok(Expr::Chain { first: first.into(), rest })
     }
 }

@@ -27,7 +27,7 @@ impl Binder<'_> {
                 Value::Interval(_) => Some(Type::Interval),
             },
             Expr::Column(id) => self.columns.get(*id as usize).and_then(|it| it.data_type),
-            Expr::Chain(first, rest) => match rest.last()?.0 {
+            Expr::Chain { first, rest } => match rest.last()?.0 {
                 BinaryOp::Compare(_) => Some(boolean_type),
                 BinaryOp::Concat => {
                     let mut operands =
@@ -44,18 +44,18 @@ impl Binder<'_> {
                     if operands.clone().any(|it| self.infer_type(it).is_some_and(Type::is_temporal))
                     {
                         let first = self.infer_type(first)?;
-                        return rest.iter().try_fold(first, |data_type, (op, it)| {
-                            self.arithmetic_type(data_type, *op, self.infer_type(it)?)
+                        return rest.iter().try_fold(first, |data_type, (op, operand)| {
+                            self.arithmetic_type(data_type, *op, self.infer_type(operand)?)
                         });
                     }
                     self.numeric_chain_type(first, rest)
                 }
             },
-            Expr::Negate(it) => self.infer_type(it).map(Type::without_precision),
+            Expr::Negate(operand) => self.infer_type(operand).map(Type::without_precision),
             Expr::BitNot(_) => Some(Type::BigInt),
             Expr::Cast(_, data_type) | Expr::Coerce(_, data_type) => Some(*data_type),
-            Expr::Case(_, arms, otherwise) => {
-                let results = arms.iter().map(|it| &it.1).chain(otherwise.as_deref());
+            Expr::Case { arms, otherwise: else_result, .. } => {
+                let results = arms.iter().map(|it| &it.1).chain(else_result.as_deref());
                 self.common_type(results)
             }
             Expr::Call(function, args) => match function {
@@ -255,7 +255,8 @@ impl Binder<'_> {
     pub(super) fn require_boolean(&self, expr: &PlanExpr, span: Span) -> SqlResult<()> {
         match self.infer_type(expr) {
             Some(data_type) if !self.dialect.is_sqlite() && data_type != Type::Boolean => {
-                let message = format!("condition must be type boolean, not type {}", data_type.name());
+                let message =
+                    format!("condition must be type boolean, not type {}", data_type.name());
                 Err(SqlError::at(SqlState::DatatypeMismatch, span, message))
             }
             _ => Ok(()),

@@ -27,38 +27,42 @@ impl Binder<'_> {
         let Some(windows) = calls.windows.take() else {
             let message =
                 "window functions are only allowed in SELECT and ORDER BY, and cannot be nested";
-            return Err(
-                SqlError::at(SqlState::WindowingError, span, message).hint("compute the window function in a subquery")
-            );
+            return Err(SqlError::at(SqlState::WindowingError, span, message)
+                .hint("compute the window function in a subquery"));
         };
-        let count = call.arguments.len();
+        let arg_count = call.arguments.len();
         let (function, aggregate) = match WindowFunction::from_name(name) {
             Some((function, min_args, max_args)) => {
-                if count < min_args || count > max_args || call.star {
-                    return Err(argument_count_error(name, min_args, max_args, count, span));
+                if arg_count < min_args || arg_count > max_args || call.star {
+                    return Err(argument_count_error(name, min_args, max_args, arg_count, span));
                 }
                 (function, None)
             }
             None => {
                 let Some(function) = Aggregate::from_name(name, self.dialect) else {
-                    return Err(SqlError::at(SqlState::UndefinedFunction,
+                    return Err(SqlError::at(
+                        SqlState::UndefinedFunction,
                         call.name.span,
                         format!("window function {name} does not exist"),
                     ));
                 };
                 let max_args = if function == Aggregate::StringAgg { 2 } else { 1 };
-                if count > max_args || count == 0 && function != Aggregate::Count {
-                    return Err(argument_count_error(name, 1, max_args, count, span));
+                if arg_count > max_args || arg_count == 0 && function != Aggregate::Count {
+                    return Err(argument_count_error(name, 1, max_args, arg_count, span));
                 }
                 (WindowFunction::Aggregate, Some((function, call.distinct)))
             }
         };
         if call.distinct {
-            return Err(SqlError::at(SqlState::FeatureNotSupported, span, "DISTINCT is not implemented for window functions")
-                .hint("remove duplicates in a subquery first"));
+            return Err(SqlError::at(
+                SqlState::FeatureNotSupported,
+                span,
+                "DISTINCT is not implemented for window functions",
+            )
+            .hint("remove duplicates in a subquery first"));
         }
         let over = resolve_window(over, &calls.named_windows)?;
-        let mut args = Vec::with_capacity(count);
+        let mut args = Vec::with_capacity(arg_count);
         for expr in &call.arguments {
             args.push(self.bind_expr(expr, scope, ctes, calls)?);
         }
@@ -71,25 +75,26 @@ impl Binder<'_> {
         let mut filter = None;
         if let Some(condition) = &call.filter {
             if aggregate.is_none() {
-                let message = format!("FILTER is not implemented for non-aggregate window function {name}");
+                let message =
+                    format!("FILTER is not implemented for non-aggregate window function {name}");
                 return Err(SqlError::at(SqlState::FeatureNotSupported, condition.span, message));
             }
             let bound = self.bind_expr(condition, scope, ctes, calls)?;
             self.require_boolean(&bound, condition.span)?;
             filter = Some(bound);
         }
-        let mut partition = Vec::with_capacity(over.partition_by.len());
+        let mut partition_by = Vec::with_capacity(over.partition_by.len());
         for expr in &over.partition_by {
-            partition.push(self.bind_expr(expr, scope, ctes, calls)?);
+            partition_by.push(self.bind_expr(expr, scope, ctes, calls)?);
         }
-        let mut order = Vec::with_capacity(over.order_by.len());
+        let mut order_by = Vec::with_capacity(over.order_by.len());
         for key in &over.order_by {
             let sort_expr = self.bind_expr(&key.expr, scope, ctes, calls)?;
             let sort = self.sort_key(key, 0);
-            order.push((sort_expr, sort.descending, sort.nulls_first));
+            order_by.push((sort_expr, sort.descending, sort.nulls_first));
         }
         let frame = match &over.frame {
-            Some(frame) => self.frame(frame, &order)?,
+            Some(frame) => self.bind_frame(frame, &order_by)?,
             None => WindowFrame::default(),
         };
         let aggregate =
@@ -109,19 +114,22 @@ impl Binder<'_> {
         };
         let id = self.add_column(ColumnInfo { name: name.clone(), data_type, source: None });
         let mut windows = windows;
-        windows
-            .push((WindowCall { function, aggregate, args, filter, partition, order, frame }, id));
+        windows.push((
+            WindowCall { function, aggregate, args, filter, partition_by, order_by, frame },
+            id,
+        ));
         calls.windows = Some(windows);
         Ok(Expr::Column(id))
     }
 
     /// `order` holds each sort key as `(expression, descending, nulls_first)`.
-    fn frame(
+    fn bind_frame(
         &mut self,
         frame: &ast::Frame,
         order: &[(PlanExpr, bool, bool)],
     ) -> SqlResult<WindowFrame> {
-        let error = |message: &str| Err(SqlError::at(SqlState::WindowingError, frame.span, message));
+        let error =
+            |message: &str| Err(SqlError::at(SqlState::WindowingError, frame.span, message));
         match (&frame.start, &frame.end) {
             (FrameBound::UnboundedFollowing, _) => {
                 return error("frame start cannot be UNBOUNDED FOLLOWING");
@@ -144,7 +152,9 @@ impl Binder<'_> {
         let mut data_type = Some(Type::BigInt);
         if frame.unit == FrameUnit::Range && (has_offset(&frame.start) || has_offset(&frame.end)) {
             let [(sort_expr, ..)] = order else {
-                return error("RANGE with offset PRECEDING/FOLLOWING requires exactly one ORDER BY column");
+                return error(
+                    "RANGE with offset PRECEDING/FOLLOWING requires exactly one ORDER BY column",
+                );
             };
             data_type = self.infer_type(sort_expr);
             if data_type.is_none_or(|it| !it.is_number()) && !self.dialect.is_sqlite() {
@@ -154,13 +164,13 @@ impl Binder<'_> {
         }
         Ok(WindowFrame {
             unit: frame.unit,
-            from: self.frame_bound(&frame.start, data_type)?,
-            to: self.frame_bound(&frame.end, data_type)?,
+            start: self.bind_frame_bound(&frame.start, data_type)?,
+            end: self.bind_frame_bound(&frame.end, data_type)?,
             exclusion: frame.exclusion,
         })
     }
 
-    fn frame_bound(
+    fn bind_frame_bound(
         &mut self,
         frame_bound: &FrameBound<AstExpr>,
         data_type: Option<Type>,
@@ -176,8 +186,10 @@ impl Binder<'_> {
                 Ok(Value::Numeric(offset))
             }
             _ => {
-                let expected = if data_type.is_some_and(Type::is_integer) { "integer" } else { "number" };
-                Err(SqlError::at(SqlState::InvalidPrecedingOrFollowingSize,
+                let expected =
+                    if data_type.is_some_and(Type::is_integer) { "integer" } else { "number" };
+                Err(SqlError::at(
+                    SqlState::InvalidPrecedingOrFollowingSize,
                     offset.span,
                     format!("frame offset must be a non-negative {expected}"),
                 ))
@@ -201,7 +213,11 @@ fn resolve_window<'w>(
     let Some((name, is_bare_reference)) = &window.base else { return Ok(Cow::Borrowed(window)) };
     let Some(i) = named.iter().position(|it| it.0.text == name.text) else {
         let names = named.iter().map(|it| it.0.text.as_str());
-        let error = SqlError::at(SqlState::UndefinedObject, name.span, format!("window \"{}\" does not exist", name.text));
+        let error = SqlError::at(
+            SqlState::UndefinedObject,
+            name.span,
+            format!("window \"{}\" does not exist", name.text),
+        );
         return Err(error.with_suggestion(shardlab_base::text::nearest(&name.text, names)));
     };
     // A window may reference only earlier windows.
@@ -226,5 +242,9 @@ fn resolve_window<'w>(
             frame,
         }));
     };
-    Err(SqlError::at(SqlState::WindowingError, name.span, format!("{conflict} of window \"{}\"", name.text)))
+    Err(SqlError::at(
+        SqlState::WindowingError,
+        name.span,
+        format!("{conflict} of window \"{}\"", name.text),
+    ))
 }

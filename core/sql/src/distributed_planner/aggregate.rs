@@ -29,55 +29,70 @@ fn row_id_column(plan: &LogicalPlan) -> Option<u32> {
 }
 
 impl Planner<'_> {
-    pub(super) fn group(&mut self, plan: &LogicalPlan, group: &Aggregation) -> SqlResult<Fragment> {
-        let exprs = || group.keys.iter().chain(group.calls.iter().flat_map(call_exprs));
+    pub(super) fn plan_aggregate(
+        &mut self,
+        plan: &LogicalPlan,
+        aggregation: &Aggregation,
+    ) -> SqlResult<Fragment> {
+        let exprs = || aggregation.keys.iter().chain(aggregation.calls.iter().flat_map(call_exprs));
         let mut required = Self::required_columns(&ColumnSet::default(), exprs());
         // `string_agg` concatenates in insertion order.
-        let has_string_agg = group.calls.iter().any(|it| it.function == Aggregate::StringAgg);
-        let row_id = if has_string_agg { row_id_column(&group.input) } else { None };
+        let has_string_agg = aggregation.calls.iter().any(|it| it.function == Aggregate::StringAgg);
+        let row_id = if has_string_agg { row_id_column(&aggregation.input) } else { None };
         row_id.into_iter().for_each(|id| required.insert(id));
         let keys: Vec<String> =
-            group.keys.iter().map(|it| format_expr(it, self.column_info)).collect();
-        let by = if keys.is_empty() { String::new() } else { format!(" by {}", keys.join(", ")) };
+            aggregation.keys.iter().map(|it| format_expr(it, self.column_info)).collect();
+        let group_by_label =
+            if keys.is_empty() { String::new() } else { format!(" by {}", keys.join(", ")) };
         if self.rewrites.eager_aggregate
             && self.outer_scopes.is_empty()
-            && let Some(partial) = self.plan_eager_aggregate(group, &required)?
+            && let Some(partial) = self.plan_eager_aggregate(aggregation, &required)?
         {
-            let rows = if group.keys.is_empty() { 1 } else { partial.rows };
-            return Ok(self.final_aggregate(plan, group, Fragment { rows, ..partial }, &by));
+            let estimated_rows =
+                if aggregation.keys.is_empty() { 1 } else { partial.estimated_rows };
+            return Ok(self.final_aggregate(
+                plan,
+                aggregation,
+                Fragment { estimated_rows, ..partial },
+                &group_by_label,
+            ));
         }
         let is_decomposable =
-            group.calls.iter().all(|it| it.function.is_decomposable() && !it.distinct);
+            aggregation.calls.iter().all(|it| it.function.is_decomposable() && !it.distinct);
         // With partial aggregation, a join on shards sends at most one row per group and shard.
-        let mut max_output_rows = if is_decomposable { self.shards as u64 } else { u64::MAX };
-        for key in &group.keys {
-            let values = if let Expr::Column(id) = key {
+        let mut max_output_rows = if is_decomposable { self.shard_count as u64 } else { u64::MAX };
+        for key in &aggregation.keys {
+            let distinct_values = if let Expr::Column(id) = key {
                 self.estimate_distinct(*id, u64::MAX)
             } else {
                 u64::MAX
             };
-            max_output_rows = max_output_rows.saturating_mul(values);
+            max_output_rows = max_output_rows.saturating_mul(distinct_values);
         }
-        let mut input = match &group.input.operation {
+        let mut input = match &aggregation.input.operation {
             LogicalOp::InnerJoin(inputs, on) => {
                 self.plan_inner_join(inputs, on, &required, max_output_rows)
             }
-            LogicalOp::OuterJoin(outer) => self.outer(outer, &required, max_output_rows),
-            _ => self.plan_node(&group.input, &required),
+            LogicalOp::OuterJoin(outer) => self.plan_outer_join(outer, &required, max_output_rows),
+            _ => self.plan_node(&aggregation.input, &required),
         }?;
         if !exprs().all(|it| self.can_evaluate_at(it, &input)) {
             input = self.gather(input, &required);
         }
-        let rows = if group.keys.is_empty() { 1 } else { (input.rows / DEFAULT_ROWS_PER_VALUE).max(1) };
-        let is_key = |id| group.keys.contains(&Expr::Column(id));
+        let estimated_rows = if aggregation.keys.is_empty() {
+            1
+        } else {
+            (input.estimated_rows / DEFAULT_ROWS_PER_VALUE).max(1)
+        };
+        let is_key = |id| aggregation.keys.contains(&Expr::Column(id));
         let is_colocated = input.is_partitioned_by(&is_key);
         if !input.is_single_node() && !is_colocated && !is_decomposable {
             // Not decomposable: gather the input, deduplicated first if the aggregates allow it.
-            let ignores_duplicates = |it: &AggregateCall| {
-                it.distinct && !has_string_agg
-                    || matches!(it.function, Aggregate::Min | Aggregate::Max)
+            let ignores_duplicates = |call: &AggregateCall| {
+                call.distinct && !has_string_agg
+                    || matches!(call.function, Aggregate::Min | Aggregate::Max)
             };
-            if group.calls.iter().all(ignores_duplicates) {
+            if aggregation.calls.iter().all(ignores_duplicates) {
                 let retained: Vec<u32> =
                     input.columns.iter().copied().filter(|it| required.contains(*it)).collect();
                 input = self.add_distinct(Self::project_columns(input, &retained));
@@ -89,63 +104,74 @@ impl Planner<'_> {
             }
         }
         if input.is_single_node() || is_colocated {
-            let text = if is_colocated && !input.is_single_node() {
-                format!("HashAggregate{by} (pushed down: grouped by the shard key)")
+            let label = if is_colocated && !input.is_single_node() {
+                format!("HashAggregate{group_by_label} (pushed down: grouped by the shard key)")
             } else {
-                format!("HashAggregate{by}")
+                format!("HashAggregate{group_by_label}")
             };
-            let mut fragment =
-                self.add_aggregate(input, &group.keys, &group.calls, AggregateMode::Single, text)?;
-            if let Location::Shards(_, Some(by)) = &mut fragment.location {
-                by.retain_columns(&is_key);
+            let mut fragment = self.add_aggregate(
+                input,
+                &aggregation.keys,
+                &aggregation.calls,
+                AggregateMode::Single,
+                label,
+            )?;
+            if let Location::Shards(_, Some(partitioning)) = &mut fragment.location {
+                partitioning.retain_columns(&is_key);
             }
-            return Ok(Fragment { columns: plan.columns.clone(), rows, ..fragment });
+            return Ok(Fragment { columns: plan.columns.clone(), estimated_rows, ..fragment });
         }
         // Placeholder column IDs suffice: the final aggregate reads by position.
         let mut partial = self.add_aggregate(
             input,
-            &group.keys,
-            &group.calls,
+            &aggregation.keys,
+            &aggregation.calls,
             AggregateMode::PartialBlock,
-            format!("Partial HashAggregate{by}"),
+            format!("Partial HashAggregate{group_by_label}"),
         )?;
-        let width = group.keys.len() + group.state_width();
+        let width = aggregation.keys.len() + aggregation.state_width();
         partial.columns = (0..width as u32).collect();
-        partial.rows = rows.saturating_mul(self.shards as u64).min(partial.rows);
-        let all = ColumnSet::from_columns(&partial.columns);
-        let partial = self.gather(partial, &all);
-        Ok(self.final_aggregate(plan, group, Fragment { rows, ..partial }, &by))
+        partial.estimated_rows =
+            estimated_rows.saturating_mul(self.shard_count as u64).min(partial.estimated_rows);
+        let all_columns = ColumnSet::from_columns(&partial.columns);
+        let partial = self.gather(partial, &all_columns);
+        Ok(self.final_aggregate(
+            plan,
+            aggregation,
+            Fragment { estimated_rows, ..partial },
+            &group_by_label,
+        ))
     }
 
     fn final_aggregate(
         &self,
         plan: &LogicalPlan,
-        group: &Aggregation,
+        aggregation: &Aggregation,
         partial: Fragment,
-        by: &str,
+        group_by_label: &str,
     ) -> Fragment {
         let keys: Vec<PhysicalExpr> =
-            (0..group.keys.len()).map(|pos| Expr::Column(ColumnSlot::Local(pos))).collect();
-        let call = |it: &AggregateCall| PhysicalAggregate {
-            function: it.function,
+            (0..aggregation.keys.len()).map(|pos| Expr::Column(ColumnSlot::Local(pos))).collect();
+        let to_merge_call = |logical: &AggregateCall| PhysicalAggregate {
+            function: logical.function,
             argument: None,
             separator: None,
             distinct: false,
             filter: None,
         };
-        let calls = group.calls.iter().map(call).collect();
-        let last = executor::HashAggregate {
-            input: partial.step,
+        let calls = aggregation.calls.iter().map(to_merge_call).collect();
+        let aggregate = executor::HashAggregate {
+            input: partial.physical_plan,
             keys,
             calls,
             mode: AggregateMode::Final,
         };
         let explain = self.explain_node(
-            || format!("Finalize HashAggregate{by}"),
+            || format!("Finalize HashAggregate{group_by_label}"),
             vec![partial.explain],
         );
         Fragment {
-            step: PhysicalPlan::Aggregate(last.into()),
+            physical_plan: PhysicalPlan::Aggregate(aggregate.into()),
             columns: plan.columns.clone(),
             explain,
             ..partial
@@ -155,19 +181,19 @@ impl Planner<'_> {
     pub(super) fn add_aggregate(
         &mut self,
         mut input: Fragment,
-        by: &[PlanExpr],
+        group_keys: &[PlanExpr],
         aggregates: &[AggregateCall],
-        phase: AggregateMode,
-        text: String,
+        mode: AggregateMode,
+        label: String,
     ) -> SqlResult<Fragment> {
-        let mut keys = Vec::with_capacity(by.len());
-        for key in by {
-            keys.push(self.compile_for(key, &mut input)?);
+        let mut keys = Vec::with_capacity(group_keys.len());
+        for key in group_keys {
+            keys.push(self.compile_for_fragment(key, &mut input)?);
         }
         let mut calls = Vec::with_capacity(aggregates.len());
         for call in aggregates {
             let mut compile = |expr: &Option<PlanExpr>| {
-                expr.as_ref().map(|it| self.compile_for(it, &mut input)).transpose()
+                expr.as_ref().map(|it| self.compile_for_fragment(it, &mut input)).transpose()
             };
             calls.push(PhysicalAggregate {
                 function: call.function,
@@ -177,10 +203,10 @@ impl Planner<'_> {
                 filter: compile(&call.filter)?,
             });
         }
-        let explain = self.explain_node(|| text, vec![core::mem::take(&mut input.explain)]);
-        let step = PhysicalPlan::Aggregate(
-            executor::HashAggregate { input: input.step, keys, calls, mode: phase }.into(),
+        let explain = self.explain_node(|| label, vec![core::mem::take(&mut input.explain)]);
+        let physical_plan = PhysicalPlan::Aggregate(
+            executor::HashAggregate { input: input.physical_plan, keys, calls, mode: mode }.into(),
         );
-        Ok(Fragment { step, explain, ..input })
+        Ok(Fragment { physical_plan, explain, ..input })
     }
 }

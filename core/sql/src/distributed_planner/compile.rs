@@ -17,7 +17,7 @@ struct ExprCompiler<'a, 'p> {
     on_shards: bool,
     exchanges: &'a mut Vec<Exchange>,
     /// Whether the next subquery is the operand of IN, so that its result should be hashed.
-    is_set: bool,
+    builds_hash_set: bool,
 }
 
 impl ExprRewriter<ColumnId, Box<LogicalPlan>, ColumnSlot, SubPlan> for ExprCompiler<'_, '_> {
@@ -25,18 +25,21 @@ impl ExprRewriter<ColumnId, Box<LogicalPlan>, ColumnSlot, SubPlan> for ExprCompi
         if let Some(pos) = self.columns.iter().position(|it| it == column) {
             return Ok(Expr::Column(ColumnSlot::Local(pos)));
         }
-        for (depth, frame) in self.planner.outer_scopes.iter().rev().enumerate() {
-            if let Some(pos) = frame.columns.iter().position(|it| it == column) {
-                return Ok(Expr::Column(ColumnSlot::Outer(depth, pos)));
+        for (depth, scope) in self.planner.outer_scopes.iter().rev().enumerate() {
+            if let Some(pos) = scope.columns.iter().position(|it| it == column) {
+                return Ok(Expr::Column(ColumnSlot::Outer { depth, offset: pos }));
             }
         }
         let name =
             self.planner.column_info.get(*column as usize).map_or("?", |it| it.name.as_str());
-        Err(SqlError::new(SqlState::InternalError, format!("column \"{name}\" not found in subplan output")))
+        Err(SqlError::new(
+            SqlState::InternalError,
+            format!("column \"{name}\" not found in subplan output"),
+        ))
     }
 
     fn query(&mut self, query: &Box<LogicalPlan>) -> SqlResult<SubPlan> {
-        let is_set = core::mem::take(&mut self.is_set);
+        let builds_hash_set = core::mem::take(&mut self.builds_hash_set);
         let planner = &mut *self.planner;
         let referenced = ColumnSet::from_plan(query);
         let is_correlated = referenced.contains_any(self.columns);
@@ -44,31 +47,37 @@ impl ExprRewriter<ColumnId, Box<LogicalPlan>, ColumnSlot, SubPlan> for ExprCompi
             && !planner.outer_scopes.iter().any(|it| referenced.contains_any(&it.columns))
         {
             // Uncorrelated: run once, as an earlier stage.
-            let stage = planner.plan_uncorrelated(query, is_set)?;
+            let stage = planner.plan_uncorrelated(query, builds_hash_set)?;
             if self.on_shards {
                 self.exchanges.push(Exchange { stage, repartition: None });
             }
             return Ok(SubPlan::Materialized(stage));
         }
         planner.outer_scopes.push(OuterScope { columns: self.columns.to_vec() });
-        let was_inside = core::mem::replace(&mut planner.in_shard_subquery, self.on_shards);
+        let was_in_shard_subquery =
+            core::mem::replace(&mut planner.in_shard_subquery, self.on_shards);
         let needed = ColumnSet::from_columns(&query.columns);
         let fragment = planner.plan_node(query, &needed)?;
         let mut fragment =
             planner.gather(Planner::project_columns(fragment, &query.columns), &needed);
-        planner.in_shard_subquery = was_inside;
+        planner.in_shard_subquery = was_in_shard_subquery;
         planner.outer_scopes.pop();
         self.exchanges.append(&mut fragment.exchanges);
-        let explain =
-            planner.explain_node(|| "SubPlan (runs for each outer row)".into(), alloc::vec![fragment.explain]);
+        let explain = planner.explain_node(
+            || "SubPlan (runs for each outer row)".into(),
+            alloc::vec![fragment.explain],
+        );
         planner.subplans.push(explain);
         let outer_columns =
             (0..self.columns.len()).filter(|pos| referenced.contains(self.columns[*pos]));
-        Ok(SubPlan::Correlated(fragment.step.into(), outer_columns.collect()))
+        Ok(SubPlan::Correlated {
+            plan: fragment.physical_plan.into(),
+            outer_columns: outer_columns.collect(),
+        })
     }
 
-    fn replace_subtree(&mut self, part: &PlanExpr) -> Option<PhysicalExpr> {
-        self.is_set |= matches!(part, Expr::InSubquery(..));
+    fn replace_subtree(&mut self, child: &PlanExpr) -> Option<PhysicalExpr> {
+        self.builds_hash_set |= matches!(child, Expr::InSubquery { .. });
         None
     }
 }
@@ -100,11 +109,11 @@ impl Planner<'_> {
             columns,
             on_shards,
             exchanges,
-            is_set: false,
+            builds_hash_set: false,
         })
     }
 
-    pub(super) fn compile_for(
+    pub(super) fn compile_for_fragment(
         &mut self,
         expr: &PlanExpr,
         fragment: &mut Fragment,
@@ -133,18 +142,22 @@ impl Planner<'_> {
     }
 
     /// Adds a gateway stage for `query` and returns its index.
-    fn plan_uncorrelated(&mut self, query: &LogicalPlan, is_set: bool) -> SqlResult<usize> {
+    fn plan_uncorrelated(
+        &mut self,
+        query: &LogicalPlan,
+        builds_hash_set: bool,
+    ) -> SqlResult<usize> {
         let outer_scopes = core::mem::take(&mut self.outer_scopes);
-        let was_inside = core::mem::replace(&mut self.in_shard_subquery, false);
+        let was_in_shard_subquery = core::mem::replace(&mut self.in_shard_subquery, false);
         let needed = ColumnSet::from_columns(&query.columns);
         let fragment = self.plan_node(query, &needed)?;
         let fragment = self.gather(Self::project_columns(fragment, &query.columns), &needed);
         self.outer_scopes = outer_scopes;
-        self.in_shard_subquery = was_inside;
+        self.in_shard_subquery = was_in_shard_subquery;
         let explain =
             self.explain_node(|| "InitPlan (runs once)".into(), alloc::vec![fragment.explain]);
         self.subplans.push(explain);
-        self.stages.push(Stage { kind: StageKind::Local(fragment.step), is_set });
+        self.stages.push(Stage { kind: StageKind::Local(fragment.physical_plan), builds_hash_set });
         Ok(self.stages.len() - 1)
     }
 
@@ -169,8 +182,8 @@ impl Planner<'_> {
         {
             is_local = self.is_subquery_local(query, &[], fragment);
         }
-        expr.for_each_child(&mut |part| {
-            is_local = is_local && self.are_correlated_subqueries_local(part, fragment);
+        expr.for_each_child(&mut |child| {
+            is_local = is_local && self.are_correlated_subqueries_local(child, fragment);
         });
         is_local
     }
@@ -186,27 +199,27 @@ impl Planner<'_> {
         match &query.operation {
             LogicalOp::Scan(table) => {
                 let rule = &table.sharding.rule;
-                if self.shards == 1 || *rule == crate::shard::ShardingRule::Reference {
+                if self.shard_count == 1 || *rule == crate::shard::ShardingRule::Reference {
                     return true;
                 }
                 let Location::Shards(shards, partitioning) = &fragment.location else {
                     return false;
                 };
                 let key = table.sharding.key(&query.columns);
-                if let (1, Some(found)) =
-                    (shards.len(), prune_shards(rule, &key, self.shards, conditions))
+                if let (1, Some(pruned_shards)) =
+                    (shards.len(), prune_shards(rule, &key, self.shard_count, conditions))
                 {
-                    return found == *shards;
+                    return pruned_shards == *shards;
                 }
-                let mut pairs = Vec::new();
+                let mut equi_keys = Vec::new();
                 for condition in conditions {
                     if let Expr::Compare(Comparison::Equal, operands) = condition {
-                        pairs.push((&operands.0, &operands.1));
-                        pairs.push((&operands.1, &operands.0));
+                        equi_keys.push((&operands.0, &operands.1));
+                        equi_keys.push((&operands.1, &operands.0));
                     }
                 }
                 return partitioning.as_ref().is_some_and(|partitioning| {
-                    partitioning.is_colocated_with(&Partitioning::new(rule, key), &pairs)
+                    partitioning.is_colocated_with(&Partitioning::new(rule, key), &equi_keys)
                 });
             }
             LogicalOp::Filter(input, conditions) => {
@@ -219,8 +232,8 @@ impl Planner<'_> {
             }
         }
         // Nested subqueries must be local too.
-        query.for_each_expr(&mut |it| {
-            is_local = is_local && self.are_all_subqueries_local(it, fragment);
+        query.for_each_expr(&mut |expr| {
+            is_local = is_local && self.are_all_subqueries_local(expr, fragment);
         });
         is_local
     }
@@ -228,8 +241,8 @@ impl Planner<'_> {
     fn are_all_subqueries_local(&self, expr: &PlanExpr, fragment: &Fragment) -> bool {
         let mut is_local =
             expr.subquery().is_none_or(|query| self.is_subquery_local(query, &[], fragment));
-        expr.for_each_child(&mut |part| {
-            is_local = is_local && self.are_all_subqueries_local(part, fragment);
+        expr.for_each_child(&mut |child| {
+            is_local = is_local && self.are_all_subqueries_local(child, fragment);
         });
         is_local
     }

@@ -18,13 +18,13 @@ pub(super) struct Cost {
     rows: u64,
     pub(super) bytes: u64,
     messages: u64,
-    pub(super) rounds: u64,
+    pub(super) round_trips: u64,
 }
 
 impl Cost {
     /// Adds one round trip: a request to, and a response from, each of `shards` shards.
     pub(super) fn gathered_from(self, shards: usize) -> Self {
-        Self { messages: 2 * shards as u64, rounds: 1, ..self }
+        Self { messages: 2 * shards as u64, round_trips: 1, ..self }
     }
 
     pub(super) fn times(self, copies: usize) -> Self {
@@ -33,7 +33,7 @@ impl Cost {
     }
 
     pub(super) fn in_parallel(self, other: Self) -> Self {
-        Self { rounds: self.rounds.max(other.rounds), ..self.then(other) }
+        Self { round_trips: self.round_trips.max(other.round_trips), ..self.then(other) }
     }
 
     /// Sequential composition.
@@ -42,13 +42,13 @@ impl Cost {
             rows: self.rows.saturating_add(other.rows),
             bytes: self.bytes.saturating_add(other.bytes),
             messages: self.messages + other.messages,
-            rounds: self.rounds + other.rounds,
+            round_trips: self.round_trips + other.round_trips,
         }
     }
 
     pub(super) fn describe(self) -> String {
-        let Self { rows, bytes, messages, rounds } = self;
-        format!("rows={rows} bytes={bytes} messages={messages} round_trips={rounds}")
+        let Self { rows, bytes, messages, round_trips } = self;
+        format!("rows={rows} bytes={bytes} messages={messages} round_trips={round_trips}")
     }
 }
 
@@ -59,14 +59,14 @@ impl Planner<'_> {
         columns: &[ColumnId],
         required: &ColumnSet,
     ) -> Cost {
-        let bytes =
+        let estimated_column_bytes =
             |id: &ColumnId| match self.column_info.get(*id as usize).and_then(|it| it.data_type) {
                 _ if !required.contains(*id) => 0,
                 Some(Type::Text | Type::Bytes) => 20,
                 Some(Type::Uuid) => 40,
                 _ => 8,
             };
-        let width = ROW_HEADER_BYTES + columns.iter().map(bytes).sum::<u64>();
+        let width = ROW_HEADER_BYTES + columns.iter().map(estimated_column_bytes).sum::<u64>();
         Cost { rows, bytes: rows.saturating_mul(width), ..Cost::default() }
     }
 }

@@ -13,19 +13,20 @@ use crate::plan::{
 };
 use alloc::vec::Vec;
 
-fn column(expr: &PlanExpr) -> Option<ColumnId> {
+fn as_column(expr: &PlanExpr) -> Option<ColumnId> {
     if let Expr::Column(id) = expr { Some(*id) } else { None }
 }
 
 /// Arguments must be plain columns: an expression could fail on a row that the join discards.
-fn can_preaggregate(group: &Aggregation, source: &LogicalPlan) -> bool {
+fn can_preaggregate(aggregation: &Aggregation, source: &LogicalPlan) -> bool {
     let is_source_column =
-        |it: &PlanExpr| column(it).is_some_and(|id| source.columns.contains(&id));
-    group.calls.iter().all(|it| {
-        let is_plain = !it.distinct && it.filter.is_none() && it.function != Aggregate::First;
-        is_plain
-            && it.function.is_decomposable()
-            && it.argument.as_ref().is_none_or(is_source_column)
+        |it: &PlanExpr| as_column(it).is_some_and(|id| source.columns.contains(&id));
+    aggregation.calls.iter().all(|call| {
+        let is_simple_call =
+            !call.distinct && call.filter.is_none() && call.function != Aggregate::First;
+        is_simple_call
+            && call.function.is_decomposable()
+            && call.argument.as_ref().is_none_or(is_source_column)
     })
 }
 
@@ -33,44 +34,51 @@ impl Planner<'_> {
     /// Returns keys and partial states at the gateway, or `None` if no input qualifies.
     pub(super) fn plan_eager_aggregate(
         &mut self,
-        group: &Aggregation,
+        aggregation: &Aggregation,
         required: &ColumnSet,
     ) -> SqlResult<Option<Fragment>> {
-        let LogicalOp::InnerJoin(inputs, on) = &group.input.operation else { return Ok(None) };
-        let mut columns: Vec<ColumnId> = group.keys.iter().filter_map(column).collect();
-        let is_plain = |it: &PlanExpr| matches!(it, Expr::Compare(_, operands) if column(&operands.0).and(column(&operands.1)).is_some());
-        let above = Self::required_columns(&ColumnSet::from_columns(&columns), on);
-        let is_candidate = |source: &LogicalPlan| {
-            above.contains_any(&source.columns) && can_preaggregate(group, source)
+        let LogicalOp::InnerJoin(inputs, on) = &aggregation.input.operation else {
+            return Ok(None);
         };
-        if columns.len() < group.keys.len()
-            || !on.iter().all(is_plain)
+        let mut columns: Vec<ColumnId> = aggregation.keys.iter().filter_map(as_column).collect();
+        let compares_two_columns = |condition: &PlanExpr| matches!(condition, Expr::Compare(_, operands) if as_column(&operands.0).and(as_column(&operands.1)).is_some());
+        let join_and_group_columns = Self::required_columns(&ColumnSet::from_columns(&columns), on);
+        let is_candidate = |source: &LogicalPlan| {
+            join_and_group_columns.contains_any(&source.columns)
+                && can_preaggregate(aggregation, source)
+        };
+        if columns.len() < aggregation.keys.len()
+            || !on.iter().all(compares_two_columns)
             || !inputs.iter().any(is_candidate)
         {
             return Ok(None);
         }
         let mut sources = self.plan_join_inputs(inputs, &Self::required_columns(required, on))?;
-        let largest =
-            (0..inputs.len()).max_by_key(|pos| (is_candidate(&inputs[*pos]), sources[*pos].1.rows));
-        let (bit, source) = sources.remove(largest.unwrap_or(0));
+        let largest = (0..inputs.len())
+            .max_by_key(|pos| (is_candidate(&inputs[*pos]), sources[*pos].1.estimated_rows));
+        let (input_bit, source) = sources.remove(largest.unwrap_or(0));
         let mut partial_columns = source.columns.clone();
-        partial_columns.retain(|id| above.contains(*id));
+        partial_columns.retain(|id| join_and_group_columns.contains(*id));
         let keys: Vec<PlanExpr> = partial_columns.iter().map(|id| Expr::Column(*id)).collect();
-        let text = "Partial HashAggregate (eager, below the join)".into();
+        let label = "Partial HashAggregate (eager, below the join)".into();
         let mut partial =
-            self.add_aggregate(source, &keys, &group.calls, AggregateMode::Partial, text)?;
+            self.add_aggregate(source, &keys, &aggregation.calls, AggregateMode::Partial, label)?;
         if let Location::Shards(_, Some(partitioning)) = &mut partial.location {
             partitioning.retain_columns(&|id| partial_columns.contains(&id));
         }
         // Allocate fresh column IDs for the partial states.
-        let first = self.column_info.len() as ColumnId;
-        for id in first..first + group.state_width() as ColumnId {
+        let first_state_id = self.column_info.len() as ColumnId;
+        for id in first_state_id..first_state_id + aggregation.state_width() as ColumnId {
             partial_columns.push(id);
             columns.push(id);
         }
         sources.push((
-            bit,
-            Fragment { columns: partial_columns, rows: (partial.rows / DEFAULT_ROWS_PER_VALUE).max(1), ..partial },
+            input_bit,
+            Fragment {
+                columns: partial_columns,
+                estimated_rows: (partial.estimated_rows / DEFAULT_ROWS_PER_VALUE).max(1),
+                ..partial
+            },
         ));
         let needed = ColumnSet::from_columns(&columns);
         let joined = self.join_greedily(sources, inputs, on, &needed, u64::MAX)?;

@@ -22,7 +22,10 @@ enum JoinMovement {
     RepartitionRight,
     RepartitionLeft,
     /// Hash-partitions the left and right input on these columns.
-    RepartitionBoth(ColumnId, ColumnId),
+    RepartitionBoth {
+        left_key: ColumnId,
+        right_key: ColumnId,
+    },
 }
 
 /// A kind of join that a session can force: `SET join_strategy = broadcast`.
@@ -60,7 +63,7 @@ impl JoinMovement {
             Self::Gather => JoinStrategy::Gateway,
             Self::BroadcastRight | Self::BroadcastLeft => JoinStrategy::Broadcast,
             Self::RepartitionRight | Self::RepartitionLeft => JoinStrategy::Repartition,
-            Self::RepartitionBoth(..) => JoinStrategy::DualRepartition,
+            Self::RepartitionBoth { .. } => JoinStrategy::DualRepartition,
         }
     }
 
@@ -71,13 +74,13 @@ impl JoinMovement {
             Self::BroadcastLeft => "broadcast the left input",
             Self::RepartitionRight => "repartition the right input",
             Self::RepartitionLeft => "repartition the left input",
-            Self::RepartitionBoth(..) => "repartition both inputs",
+            Self::RepartitionBoth { .. } => "repartition both inputs",
         }
     }
 }
 
 impl Planner<'_> {
-    pub(super) fn outer(
+    pub(super) fn plan_outer_join(
         &mut self,
         outer: &OuterJoin,
         needed: &ColumnSet,
@@ -110,16 +113,16 @@ impl Planner<'_> {
         let required = Self::required_columns(needed, on.iter().copied());
         let mut equi_keys: EquiKeys<'_> =
             on.iter().filter_map(|it| equi_key(it, &left, &right)).collect();
-        let rows = self.estimate_join_output(&left, &right, on, join_type);
-        let mut choices = Vec::new();
+        let estimated_rows = self.estimate_join_output(&left, &right, on, join_type);
+        let mut alternatives = Vec::new();
         let location = match self.colocation(&left, &right, &equi_keys, join_type) {
             Some(location) if self.can_join_at(&left, &right, &location, on) => location,
             _ => {
-                let load = [
-                    self.transfer_cost(left.rows, &left.columns, &required),
-                    self.transfer_cost(right.rows, &right.columns, &required),
+                let transfer_costs = [
+                    self.transfer_cost(left.estimated_rows, &left.columns, &required),
+                    self.transfer_cost(right.estimated_rows, &right.columns, &required),
                     self.transfer_cost(
-                        rows.min(max_output_rows),
+                        estimated_rows.min(max_output_rows),
                         &[&left.columns[..], &right.columns].concat(),
                         needed,
                     ),
@@ -129,9 +132,9 @@ impl Planner<'_> {
                     &right,
                     &equi_keys,
                     join_type,
-                    load,
+                    transfer_costs,
                     on,
-                    &mut choices,
+                    &mut alternatives,
                 );
                 let lookup = self.choose_lookup(&left, &right, &equi_keys, join_type, movement);
                 (left, right) = self.move_inputs(left, right, &equi_keys, movement, &required);
@@ -145,15 +148,20 @@ impl Planner<'_> {
                 self.colocation(&left, &right, &equi_keys, join_type).unwrap_or(Location::Gateway)
             }
         };
-        let text = || self.describe_join(&location, on, join_type, rows);
+        let label = || self.describe_join(&location, on, join_type, estimated_rows);
         let mut children =
             vec![core::mem::take(&mut left.explain), core::mem::take(&mut right.explain)];
-        children.append(&mut choices);
-        let explain = self.explain_node(text, children);
+        children.append(&mut alternatives);
+        let explain = self.explain_node(label, children);
         // The right input is the build side, so make it the smaller one.
-        if join_type == JoinType::Inner && !equi_keys.is_empty() && left.rows < right.rows {
+        if join_type == JoinType::Inner
+            && !equi_keys.is_empty()
+            && left.estimated_rows < right.estimated_rows
+        {
             core::mem::swap(&mut left, &mut right);
-            equi_keys.iter_mut().for_each(|(left_key, right_key)| core::mem::swap(left_key, right_key));
+            equi_keys
+                .iter_mut()
+                .for_each(|(left_key, right_key)| core::mem::swap(left_key, right_key));
         }
         let columns: Vec<u32> = left.columns.iter().chain(&right.columns).copied().collect();
         let mut exchanges = core::mem::take(&mut left.exchanges);
@@ -163,7 +171,10 @@ impl Planner<'_> {
         let mut keys = Vec::with_capacity(equi_keys.len());
         for (left_key, right_key) in &equi_keys {
             let left_key = self.compile_expr(left_key, &left.columns, on_shards, &mut exchanges)?;
-            keys.push((left_key, self.compile_expr(right_key, &right.columns, on_shards, &mut exchanges)?));
+            keys.push((
+                left_key,
+                self.compile_expr(right_key, &right.columns, on_shards, &mut exchanges)?,
+            ));
         }
         let mut residual = Vec::new();
         for condition in on.iter().filter(|it| equi_key(it, &left, &right).is_none()) {
@@ -172,17 +183,17 @@ impl Planner<'_> {
         let join = HashJoin {
             left_width: left.columns.len(),
             right_width: right.columns.len(),
-            left: left.step,
-            right: right.step,
+            left: left.physical_plan,
+            right: right.physical_plan,
             keys,
-            on: residual,
+            residual: residual,
             join_type,
         };
         Ok(Fragment {
-            step: PhysicalPlan::Join(join.into()),
+            physical_plan: PhysicalPlan::Join(join.into()),
             columns,
             location,
-            rows,
+            estimated_rows,
             exchanges,
             explain,
         })
@@ -198,7 +209,7 @@ impl Planner<'_> {
         movement: JoinMovement,
     ) -> Option<(usize, ColumnId)> {
         // The preserved side of an outer join needs a full scan.
-        let (sent, stationary, found) = match (movement, join_type) {
+        let (sent, stationary, lookup) = match (movement, join_type) {
             (
                 JoinMovement::BroadcastLeft | JoinMovement::RepartitionLeft,
                 JoinType::Inner | JoinType::Left,
@@ -210,8 +221,8 @@ impl Planner<'_> {
             }
             _ => return None,
         };
-        let is_cheaper = sent.rows < stationary.rows / LOOKUP_COST;
-        found.filter(|_| self.forced_join.map_or(is_cheaper, |it| it == JoinStrategy::Lookup))
+        let is_cheaper = sent.estimated_rows < stationary.estimated_rows / LOOKUP_COST;
+        lookup.filter(|_| self.forced_join.map_or(is_cheaper, |it| it == JoinStrategy::Lookup))
     }
 
     fn describe_join(
@@ -233,11 +244,7 @@ impl Planner<'_> {
             Location::Shards(..) => "on each shard",
         };
         let on: Vec<String> = on.iter().map(|it| format_expr(it, self.column_info)).collect();
-        let on = if on.is_empty() {
-            "cross product".into()
-        } else {
-            on.join(" AND ")
-        };
+        let on = if on.is_empty() { "cross product".into() } else { on.join(" AND ") };
         format!("{kind} {location}: {on} (rows={rows})")
     }
 
@@ -248,18 +255,22 @@ impl Planner<'_> {
         on: &[&PlanExpr],
         join_type: JoinType,
     ) -> u64 {
-        let mut rows = left.rows.saturating_mul(right.rows);
+        let mut rows = left.estimated_rows.saturating_mul(right.estimated_rows);
         // Only the most selective predicate counts in full; the others are often correlated.
         for condition in on {
-            rows = rows.min(self.estimate_join_rows(left.rows, right.rows, condition));
+            rows = rows.min(self.estimate_join_rows(
+                left.estimated_rows,
+                right.estimated_rows,
+                condition,
+            ));
         }
         rows = on.iter().skip(1).fold(rows, |rows, _| rows / INEQUALITY_REDUCTION);
         // Leave headroom for cost arithmetic.
         let rows = rows.min(1 << 40);
         match join_type {
             JoinType::Inner => rows.max(1),
-            JoinType::Left => rows.max(left.rows),
-            JoinType::Full => rows.max(left.rows).max(right.rows),
+            JoinType::Left => rows.max(left.estimated_rows),
+            JoinType::Full => rows.max(left.estimated_rows).max(right.estimated_rows),
         }
     }
 
@@ -281,47 +292,53 @@ impl Planner<'_> {
                 Location::Replicated | Location::Anywhere,
                 Location::Replicated | Location::Anywhere,
             ) => Some(Location::Replicated),
-            (Location::Shards(shards, by), Location::Replicated | Location::Anywhere) => {
+            (Location::Shards(shards, partitioning), Location::Replicated | Location::Anywhere) => {
                 // Only a single shard can tell which replicated rows are unmatched.
-                let by = if join_type == JoinType::Full { None } else { by.clone() };
+                let partitioning =
+                    if join_type == JoinType::Full { None } else { partitioning.clone() };
                 (join_type != JoinType::Full || shards.len() < 2)
-                    .then(|| Location::Shards(shards.clone(), by))
+                    .then(|| Location::Shards(shards.clone(), partitioning))
             }
-            (Location::Replicated | Location::Anywhere, Location::Shards(shards, by)) => {
-                let by = if join_type == JoinType::Inner { by.clone() } else { None };
+            (Location::Replicated | Location::Anywhere, Location::Shards(shards, partitioning)) => {
+                let partitioning =
+                    if join_type == JoinType::Inner { partitioning.clone() } else { None };
                 (join_type == JoinType::Inner || shards.len() < 2)
-                    .then(|| Location::Shards(shards.clone(), by))
+                    .then(|| Location::Shards(shards.clone(), partitioning))
             }
-            (Location::Shards(one, by), Location::Shards(other, other_by)) => {
-                if one.len() == 1 && one == other {
-                    return Some(Location::Shards(one.clone(), None));
+            (
+                Location::Shards(left_shards, partitioning),
+                Location::Shards(right_shards, right_partitioning),
+            ) => {
+                if left_shards.len() == 1 && left_shards == right_shards {
+                    return Some(Location::Shards(left_shards.clone(), None));
                 }
-                let (by, other_by) = (by.as_ref()?, other_by.as_ref()?);
-                if !by.is_colocated_with(other_by, equi_keys) {
+                let (partitioning, right_partitioning) =
+                    (partitioning.as_ref()?, right_partitioning.as_ref()?);
+                if !partitioning.is_colocated_with(right_partitioning, equi_keys) {
                     return None;
                 }
-                let mut by = by.clone();
-                let mut shards = one.clone();
+                let mut partitioning = partitioning.clone();
+                let mut shards = left_shards.clone();
                 match join_type {
                     JoinType::Inner => {
-                        by.columns.extend(&other_by.columns);
-                        shards.retain(|it| other.contains(it));
+                        partitioning.columns.extend(&right_partitioning.columns);
+                        shards.retain(|it| right_shards.contains(it));
                         // The result is empty, and any shard can produce it.
                         if shards.is_empty() {
-                            shards.extend(one.first());
+                            shards.extend(left_shards.first());
                         }
                     }
                     JoinType::Left => {}
                     JoinType::Full => {
-                        for shard in other {
+                        for shard in right_shards {
                             if let Err(pos) = shards.binary_search(shard) {
                                 shards.insert(pos, *shard);
                             }
                         }
                     }
                 }
-                let by = (join_type != JoinType::Full).then_some(by);
-                Some(Location::Shards(shards, by))
+                let partitioning = (join_type != JoinType::Full).then_some(partitioning);
+                Some(Location::Shards(shards, partitioning))
             }
         }
     }
@@ -338,18 +355,18 @@ impl Planner<'_> {
         }
         let needs_context = on.iter().any(|it| self.has_subquery_or_outer_ref(it));
         let columns = left.columns.iter().chain(&right.columns).copied().collect();
-        let both = Fragment {
-            step: PhysicalPlan::Values(Vec::new()),
+        let joined_fragment = Fragment {
+            physical_plan: PhysicalPlan::Values(Vec::new()),
             columns,
             location: location.clone(),
-            rows: 0,
+            estimated_rows: 0,
             exchanges: Vec::new(),
             explain: super::ExplainNode::default(),
         };
         // A fragment located `Anywhere` may still move to shards; subqueries and outer references
         // may not.
         !(needs_context && *location == Location::Anywhere)
-            && on.iter().all(|it| self.can_evaluate_at(it, &both))
+            && on.iter().all(|it| self.can_evaluate_at(it, &joined_fragment))
     }
 
     /// Minimizes bytes sent, then round trips. Records rejected candidates for EXPLAIN.
@@ -360,80 +377,85 @@ impl Planner<'_> {
         right: &Fragment,
         equi_keys: &EquiKeys<'_>,
         join_type: JoinType,
-        [left_size, right_size, joined]: [Cost; 3],
+        [left_transfer, right_transfer, output_transfer]: [Cost; 3],
         on: &[&PlanExpr],
         explanations: &mut Vec<super::ExplainNode>,
     ) -> JoinMovement {
-        let gather_cost = |side: &Fragment, load: Cost| match &side.location {
+        let gather_cost = |side: &Fragment, transfer: Cost| match &side.location {
             Location::Gateway | Location::Anywhere => Cost::default(),
-            Location::Replicated => load.gathered_from(1),
-            Location::Shards(shards, _) => load.gathered_from(shards.len()),
+            Location::Replicated => transfer.gathered_from(1),
+            Location::Shards(shards, _) => transfer.gathered_from(shards.len()),
         };
-        let (from_left, from_right) =
-            (gather_cost(left, left_size), gather_cost(right, right_size));
-        let mut candidates = vec![(JoinMovement::Gather, from_left.in_parallel(from_right))];
+        let (gather_left, gather_right) =
+            (gather_cost(left, left_transfer), gather_cost(right, right_transfer));
+        let mut candidates = vec![(JoinMovement::Gather, gather_left.in_parallel(gather_right))];
         // Exchanged rows travel with the join request.
-        let then = |first: Cost, sent: Cost, copies: usize, shards: usize| {
-            first.then(sent.times(copies).in_parallel(joined.gathered_from(shards)))
+        let cost_on_shards = |gather: Cost, sent: Cost, copies: usize, shards: usize| {
+            gather.then(sent.times(copies).in_parallel(output_transfer.gathered_from(shards)))
         };
         // In a correlated subquery, gateway rows may depend on the outer row.
         let is_movable = |side: &Fragment| {
             self.outer_scopes.is_empty()
                 || matches!(side.location, Location::Replicated | Location::Shards(..))
         };
-        let is_plain = !on.iter().any(|it| self.has_subquery_or_outer_ref(it));
-        let can_repartition = |by: &Option<Partitioning>| {
-            by.as_ref().is_some_and(|by| by.matching_partitioning(equi_keys).is_some())
+        let is_self_contained = !on.iter().any(|it| self.has_subquery_or_outer_ref(it));
+        let can_repartition = |partitioning: &Option<Partitioning>| {
+            partitioning
+                .as_ref()
+                .is_some_and(|partitioning| partitioning.matching_partitioning(equi_keys).is_some())
         };
-        if let (Location::Shards(shards, by), true) =
-            (&left.location, is_plain && is_movable(right))
+        if let (Location::Shards(shards, partitioning), true) =
+            (&left.location, is_self_contained && is_movable(right))
         {
             if join_type != JoinType::Full {
                 candidates.push((
                     JoinMovement::BroadcastRight,
-                    then(from_right, right_size, shards.len(), shards.len()),
+                    cost_on_shards(gather_right, right_transfer, shards.len(), shards.len()),
                 ));
             }
             // Preserved rows would be lost if routed to a pruned shard.
-            let is_all = shards.len() == self.shards || join_type != JoinType::Full;
-            if is_all && can_repartition(by) {
+            let keeps_preserved_rows =
+                shards.len() == self.shard_count || join_type != JoinType::Full;
+            if keeps_preserved_rows && can_repartition(partitioning) {
                 candidates.push((
                     JoinMovement::RepartitionRight,
-                    then(from_right, right_size, 1, shards.len()),
+                    cost_on_shards(gather_right, right_transfer, 1, shards.len()),
                 ));
             }
         }
-        if let (Location::Shards(shards, by), true) =
-            (&right.location, is_plain && is_movable(left))
+        if let (Location::Shards(shards, partitioning), true) =
+            (&right.location, is_self_contained && is_movable(left))
         {
             if join_type == JoinType::Inner {
                 candidates.push((
                     JoinMovement::BroadcastLeft,
-                    then(from_left, left_size, shards.len(), shards.len()),
+                    cost_on_shards(gather_left, left_transfer, shards.len(), shards.len()),
                 ));
             }
-            let is_all = shards.len() == self.shards || join_type == JoinType::Inner;
-            if is_all && can_repartition(by) {
+            let keeps_preserved_rows =
+                shards.len() == self.shard_count || join_type == JoinType::Inner;
+            if keeps_preserved_rows && can_repartition(partitioning) {
                 candidates.push((
                     JoinMovement::RepartitionLeft,
-                    then(from_left, left_size, 1, shards.len()),
+                    cost_on_shards(gather_left, left_transfer, 1, shards.len()),
                 ));
             }
         }
-        let both = equi_keys.iter().find_map(|pair| match pair {
-            (Expr::Column(one), Expr::Column(other)) => {
-                Some(JoinMovement::RepartitionBoth(*one, *other))
+        let dual_repartition = equi_keys.iter().find_map(|pair| match pair {
+            (Expr::Column(left_key), Expr::Column(right_key)) => {
+                Some(JoinMovement::RepartitionBoth { left_key: *left_key, right_key: *right_key })
             }
             _ => None,
         });
-        if let (Some(movement), true) =
-            (both, is_plain && self.shards > 1 && is_movable(left) && is_movable(right))
-        {
-            let cost = then(
-                from_left.in_parallel(from_right),
-                left_size.in_parallel(right_size),
+        if let (Some(movement), true) = (
+            dual_repartition,
+            is_self_contained && self.shard_count > 1 && is_movable(left) && is_movable(right),
+        ) {
+            let cost = cost_on_shards(
+                gather_left.in_parallel(gather_right),
+                left_transfer.in_parallel(right_transfer),
                 1,
-                self.shards,
+                self.shard_count,
             );
             candidates.push((movement, cost));
         }
@@ -445,19 +467,22 @@ impl Planner<'_> {
         };
         let best = candidates
             .iter()
-            .min_by_key(|(movement, cost)| (!is_forced(*movement), cost.bytes, cost.rounds));
+            .min_by_key(|(movement, cost)| (!is_forced(*movement), cost.bytes, cost.round_trips));
         let best = best.copied().unwrap_or((JoinMovement::Gather, Cost::default()));
-        if self.explains {
+        if self.explain_enabled {
             if self.forced_join.is_some() {
-                let verdict =
-                    if is_forced(best.0) { "forces" } else { "is not applicable; using the cheapest plan" };
+                let status = if is_forced(best.0) {
+                    "forces"
+                } else {
+                    "is not applicable; using the cheapest plan"
+                };
                 explanations.push(self.explain_node(
-                    || format!("join_strategy {verdict}: {}", best.0.description()),
+                    || format!("join_strategy {status}: {}", best.0.description()),
                     Vec::new(),
                 ));
             }
             let others = candidates.iter().filter(|(movement, _)| *movement != best.0);
-            let line = |(movement, cost): &(JoinMovement, Cost)| super::ExplainNode {
+            let explain_rejected = |(movement, cost): &(JoinMovement, Cost)| super::ExplainNode {
                 rejected: Some(movement.strategy()),
                 estimated_rows: 0,
                 stage: None,
@@ -469,7 +494,7 @@ impl Planner<'_> {
                 ),
                 children: Vec::new(),
             };
-            explanations.extend(others.map(line));
+            explanations.extend(others.map(explain_rejected));
         }
         best.0
     }
@@ -482,7 +507,7 @@ impl Planner<'_> {
         movement: JoinMovement,
         required: &ColumnSet,
     ) -> (Fragment, Fragment) {
-        let everywhere = || (0..self.shards).collect::<Vec<_>>();
+        let all_shards = || (0..self.shard_count).collect::<Vec<_>>();
         match movement {
             JoinMovement::Gather => (self.gather(left, required), self.gather(right, required)),
             JoinMovement::BroadcastRight => {
@@ -494,28 +519,32 @@ impl Planner<'_> {
                 (self.add_exchange(left, None), right)
             }
             JoinMovement::RepartitionRight => {
-                let Location::Shards(shards, Some(by)) = &left.location else {
+                let Location::Shards(shards, Some(partitioning)) = &left.location else {
                     return (left, right);
                 };
-                let split = by.matching_partitioning(equi_keys).map(|by| (by, shards.clone()));
+                let repartition = partitioning
+                    .matching_partitioning(equi_keys)
+                    .map(|partitioning| (partitioning, shards.clone()));
                 let right = self.gather(right, required);
-                (left, self.add_exchange(right, split))
+                (left, self.add_exchange(right, repartition))
             }
             JoinMovement::RepartitionLeft => {
-                let Location::Shards(shards, Some(by)) = &right.location else {
+                let Location::Shards(shards, Some(partitioning)) = &right.location else {
                     return (left, right);
                 };
-                let split = by.matching_partitioning(equi_keys).map(|by| (by, shards.clone()));
+                let repartition = partitioning
+                    .matching_partitioning(equi_keys)
+                    .map(|partitioning| (partitioning, shards.clone()));
                 let left = self.gather(left, required);
-                (self.add_exchange(left, split), right)
+                (self.add_exchange(left, repartition), right)
             }
-            JoinMovement::RepartitionBoth(one, other) => {
-                let shards = everywhere();
+            JoinMovement::RepartitionBoth { left_key, right_key } => {
+                let shards = all_shards();
                 let (left, right) = (self.gather(left, required), self.gather(right, required));
-                let split =
+                let repartition =
                     |key| Some((Partitioning::new(&ShardingRule::Hash, vec![key]), shards.clone()));
-                let left = self.add_exchange(left, split(one));
-                (left, self.add_exchange(right, split(other)))
+                let left = self.add_exchange(left, repartition(left_key));
+                (left, self.add_exchange(right, repartition(right_key)))
             }
         }
     }
@@ -523,33 +552,35 @@ impl Planner<'_> {
     /// Broadcasts gateway rows, or distributes them by the given partitioning over the given shards.
     fn add_exchange(
         &mut self,
-        rows: Fragment,
-        split: Option<(Partitioning, Vec<usize>)>,
+        input: Fragment,
+        repartition: Option<(Partitioning, Vec<usize>)>,
     ) -> Fragment {
-        let stage = match rows.step {
+        let stage = match input.physical_plan {
             PhysicalPlan::StageOutput(stage) => stage,
             // Materialize the rows as a stage first.
-            step => {
-                self.stages.push(Stage { kind: StageKind::Local(step), is_set: false });
+            physical_plan => {
+                self.stages
+                    .push(Stage { kind: StageKind::Local(physical_plan), builds_hash_set: false });
                 self.stages.len() - 1
             }
         };
-        let (location, split, text) = match split {
+        let (location, repartition, label) = match repartition {
             None => (Location::Replicated, None, "Broadcast"),
-            Some((by, shards)) => {
-                let pos = |id| rows.columns.iter().position(|it| it == id).unwrap_or(0);
-                let columns = by.columns.iter().map(pos).collect();
-                let split = (Sharding { columns, rule: by.rule.clone() }, self.shards);
-                (Location::Shards(shards, Some(by)), Some(split), "Repartition")
+            Some((partitioning, shards)) => {
+                let pos = |id| input.columns.iter().position(|it| it == id).unwrap_or(0);
+                let columns = partitioning.columns.iter().map(pos).collect();
+                let repartition =
+                    (Sharding { columns, rule: partitioning.rule.clone() }, self.shard_count);
+                (Location::Shards(shards, Some(partitioning)), Some(repartition), "Repartition")
             }
         };
-        let explain = self.explain_node(|| text.into(), vec![rows.explain]);
+        let explain = self.explain_node(|| label.into(), vec![input.explain]);
         Fragment {
-            step: PhysicalPlan::StageOutput(stage),
+            physical_plan: PhysicalPlan::StageOutput(stage),
             location,
-            exchanges: vec![Exchange { stage, repartition: split }],
+            exchanges: vec![Exchange { stage, repartition: repartition }],
             explain,
-            ..rows
+            ..input
         }
     }
 }

@@ -51,17 +51,19 @@ impl Planner<'_> {
         let required = Self::required_columns(needed, on);
         let mut predicates: Vec<JoinPredicate<'_>> =
             on.iter().map(|it| join_predicate(it, inputs)).collect();
-        let smallest = (0..sources.len()).min_by_key(|pos| sources[*pos].1.rows).unwrap_or(0);
-        let (mut joined, mut result) = sources.remove(smallest);
+        let smallest =
+            (0..sources.len()).min_by_key(|pos| sources[*pos].1.estimated_rows).unwrap_or(0);
+        let (mut joined_mask, mut result) = sources.remove(smallest);
         while !sources.is_empty() {
-            let next = self.choose_next_input(&sources, joined, result.rows, &predicates);
-            let (bit, source) = sources.remove(next);
-            joined |= bit;
-            let (ready, later): (Vec<_>, Vec<_>) = predicates
+            let next =
+                self.choose_next_input(&sources, joined_mask, result.estimated_rows, &predicates);
+            let (input_bit, source) = sources.remove(next);
+            joined_mask |= input_bit;
+            let (applicable, pending): (Vec<_>, Vec<_>) = predicates
                 .into_iter()
-                .partition(|it| it.input_mask & !joined == 0 && it.input_mask != 0);
-            predicates = later;
-            let conditions: Vec<&PlanExpr> = ready.iter().map(|it| it.condition).collect();
+                .partition(|it| it.input_mask & !joined_mask == 0 && it.input_mask != 0);
+            predicates = pending;
+            let conditions: Vec<&PlanExpr> = applicable.iter().map(|it| it.condition).collect();
             // Keep the columns of pending predicates.
             let mut retained = needed.clone();
             predicates.iter().for_each(|it| retained.add_expr(it.condition));
@@ -85,39 +87,49 @@ impl Planner<'_> {
     fn choose_next_input(
         &self,
         sources: &[(u128, Fragment)],
-        joined: u128,
+        joined_mask: u128,
         rows: u64,
         predicates: &[JoinPredicate<'_>],
     ) -> usize {
         let rank = |pos: &usize| {
-            let (bit, source) = &sources[*pos];
-            let linked = predicates.iter().filter(|it| {
-                it.is_equality
-                    && it.input_mask & bit != 0
-                    && it.input_mask & joined != 0
-                    && it.input_mask & !(joined | bit) == 0
+            let (input_bit, source) = &sources[*pos];
+            let connecting = predicates.iter().filter(|predicate| {
+                predicate.is_equality
+                    && predicate.input_mask & input_bit != 0
+                    && predicate.input_mask & joined_mask != 0
+                    && predicate.input_mask & !(joined_mask | input_bit) == 0
             });
-            match linked
+            match connecting
                 .map(|join_predicate| {
-                    self.estimate_join_rows(rows, source.rows, join_predicate.condition)
+                    self.estimate_join_rows(rows, source.estimated_rows, join_predicate.condition)
                 })
                 .min()
             {
                 Some(rows) => (false, rows),
-                None => (true, rows.saturating_mul(source.rows)),
+                None => (true, rows.saturating_mul(source.estimated_rows)),
             }
         };
         (0..sources.len()).min_by_key(rank).unwrap_or(0)
     }
 
-    pub(super) fn estimate_join_rows(&self, left: u64, right: u64, condition: &PlanExpr) -> u64 {
-        let pairs = left.saturating_mul(right);
-        let Expr::Compare(Comparison::Equal, operands) = condition else { return pairs / INEQUALITY_REDUCTION };
+    pub(super) fn estimate_join_rows(
+        &self,
+        left_rows: u64,
+        right_rows: u64,
+        condition: &PlanExpr,
+    ) -> u64 {
+        let pairs = left_rows.saturating_mul(right_rows);
+        let Expr::Compare(Comparison::Equal, operands) = condition else {
+            return pairs / INEQUALITY_REDUCTION;
+        };
         let distinct_count = |expr: &PlanExpr, rows: u64| match expr {
             Expr::Column(id) => self.estimate_distinct(*id, rows),
             _ => (rows / DEFAULT_ROWS_PER_VALUE).max(1),
         };
-        pairs / distinct_count(&operands.0, left).max(distinct_count(&operands.1, right)).max(1)
+        pairs
+            / distinct_count(&operands.0, left_rows)
+                .max(distinct_count(&operands.1, right_rows))
+                .max(1)
     }
 }
 
@@ -144,13 +156,16 @@ pub(super) fn equi_key<'e>(
     if crate::optimizer::has_subquery(condition) {
         return None;
     }
-    let (one, other) = (ColumnSet::from_expr(&operands.0), ColumnSet::from_expr(&operands.1));
+    let (lhs_columns, rhs_columns) =
+        (ColumnSet::from_expr(&operands.0), ColumnSet::from_expr(&operands.1));
     let references_only = |ids: &ColumnSet, side: &Fragment, opposite: &Fragment| {
         ids.contains_any(&side.columns) && !ids.contains_any(&opposite.columns)
     };
-    if references_only(&one, left, right) && references_only(&other, right, left) {
+    if references_only(&lhs_columns, left, right) && references_only(&rhs_columns, right, left) {
         Some((&operands.0, &operands.1))
-    } else if references_only(&one, right, left) && references_only(&other, left, right) {
+    } else if references_only(&lhs_columns, right, left)
+        && references_only(&rhs_columns, left, right)
+    {
         Some((&operands.1, &operands.0))
     } else {
         None

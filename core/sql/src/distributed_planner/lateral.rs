@@ -20,28 +20,35 @@ const DEFAULT_SERIES_ROWS: u64 = 100;
 
 impl Planner<'_> {
     /// Runs on shards if all tables of the subquery are co-located with the outer row.
-    pub(super) fn lateral(
+    pub(super) fn plan_lateral(
         &mut self,
         lateral: &LateralJoin,
         needed: &ColumnSet,
     ) -> SqlResult<Fragment> {
-    // Wrapping the right side in EXISTS reuses the planning of correlated subqueries.
+        // Wrapping the right side in EXISTS reuses the planning of correlated subqueries.
         let query: PlanExpr = Expr::Exists(Box::new(lateral.right.clone()));
         let required = Self::required_columns(needed, [&query]);
         let mut fragment = self.plan_node(&lateral.left, &required)?;
         if !self.can_evaluate_at(&query, &fragment) {
             fragment = self.gather(fragment, &required);
         }
-        let Expr::Exists(right) = self.compile_for(&query, &mut fragment)? else {
-            return Err(SqlError::new(SqlState::InternalError, "LATERAL subquery did not compile to a subplan"));
+        let Expr::Exists(right) = self.compile_for_fragment(&query, &mut fragment)? else {
+            return Err(SqlError::new(
+                SqlState::InternalError,
+                "LATERAL subquery did not compile to a subplan",
+            ));
         };
         let width = lateral.right.columns.len();
         fragment.columns.extend(&lateral.right.columns);
-        fragment.rows = fragment.rows.saturating_mul(LATERAL_FANOUT);
+        fragment.estimated_rows = fragment.estimated_rows.saturating_mul(LATERAL_FANOUT);
         let child = core::mem::take(&mut fragment.explain);
-        fragment.explain =
-            self.explain_node(|| "Nested Loop (lateral)".into(), vec![child]);
-        fragment.step = PhysicalPlan::Lateral(fragment.step.into(), right, width, lateral.outer);
+        fragment.explain = self.explain_node(|| "Nested Loop (lateral)".into(), vec![child]);
+        fragment.physical_plan = PhysicalPlan::Lateral {
+            input: fragment.physical_plan.into(),
+            subquery: right,
+            subquery_width: width,
+            preserve_unmatched: lateral.outer,
+        };
         Ok(fragment)
     }
 
@@ -60,9 +67,9 @@ impl Planner<'_> {
         order.iter().for_each(|key| required.insert(key.column));
         let mut fragment = self.plan_node(input, &required)?;
         let is_single_node = fragment.is_single_node();
-        for is_last in [false, true] {
+        for is_final_pass in [false, true] {
             // The first pass deduplicates on each shard, to reduce traffic.
-            if is_single_node && !is_last {
+            if is_single_node && !is_final_pass {
                 continue;
             }
             if !order.is_empty() {
@@ -70,13 +77,16 @@ impl Planner<'_> {
             }
             let pos = |id: &ColumnId| fragment.columns.iter().position(|it| it == id);
             let Some(positions) = keys.iter().map(pos).collect::<Option<Vec<usize>>>() else {
-                return Err(SqlError::new(SqlState::InternalError, "DISTINCT ON column not found in subplan output"));
+                return Err(SqlError::new(
+                    SqlState::InternalError,
+                    "DISTINCT ON column not found in subplan output",
+                ));
             };
             let child = core::mem::take(&mut fragment.explain);
-            fragment.explain =
-                self.explain_node(|| "Unique (DISTINCT ON)".into(), vec![child]);
-            fragment.step = PhysicalPlan::DistinctOn(fragment.step.into(), positions);
-            if !is_last {
+            fragment.explain = self.explain_node(|| "Unique (DISTINCT ON)".into(), vec![child]);
+            fragment.physical_plan =
+                PhysicalPlan::DistinctOn(fragment.physical_plan.into(), positions);
+            if !is_final_pass {
                 fragment = self.gather(fragment, &required);
             }
         }
@@ -89,23 +99,23 @@ impl Planner<'_> {
         args: &[PlanExpr; 3],
     ) -> SqlResult<Fragment> {
         let is_constant = args.iter().all(|it| it.literal().is_some());
-        let rows = match args {
+        let estimated_rows = match args {
             [
-                Expr::Literal(Value::Integer(from)),
-                Expr::Literal(Value::Integer(to)),
-                Expr::Literal(Value::Integer(by)),
-            ] => from.abs_diff(*to) / by.unsigned_abs().max(1) + 1,
+                Expr::Literal(Value::Integer(start)),
+                Expr::Literal(Value::Integer(stop)),
+                Expr::Literal(Value::Integer(increment)),
+            ] => start.abs_diff(*stop) / increment.unsigned_abs().max(1) + 1,
             _ => DEFAULT_SERIES_ROWS,
         };
-        let text = || {
-            let [from, to, _] = args;
+        let label = || {
+            let [start, stop, _] = args;
             format!(
                 "Function Scan on generate_series({}, {})",
-                format_expr(from, self.column_info),
-                format_expr(to, self.column_info)
+                format_expr(start, self.column_info),
+                format_expr(stop, self.column_info)
             )
         };
-        let explain = self.explain_node(text, Vec::new());
+        let explain = self.explain_node(label, Vec::new());
         let mut exchanges = Vec::new();
         let compiled = self.compile_exprs(args, &[], self.in_shard_subquery, &mut exchanges)?;
         let location = if is_constant || self.in_shard_subquery {
@@ -113,7 +123,7 @@ impl Planner<'_> {
         } else {
             Location::Gateway
         };
-        let (step, columns) = (PhysicalPlan::Series(compiled), plan.columns.clone());
-        Ok(Fragment { step, columns, location, rows, exchanges, explain })
+        let (physical_plan, columns) = (PhysicalPlan::Series(compiled), plan.columns.clone());
+        Ok(Fragment { physical_plan, columns, location, estimated_rows, exchanges, explain })
     }
 }

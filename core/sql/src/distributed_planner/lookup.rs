@@ -13,24 +13,24 @@ use alloc::format;
 use alloc::vec;
 
 /// Whether `plan` yields nothing on a shard that receives no rows of stage `key_stage`.
-fn is_empty_without_keys(step: &PhysicalPlan, keys: usize) -> bool {
-    match step {
-        PhysicalPlan::Scan(_, AccessPath::Batch { stage, .. }) => *stage == keys,
+fn is_empty_without_keys(plan: &PhysicalPlan, key_stage: usize) -> bool {
+    match plan {
+        PhysicalPlan::Scan(_, AccessPath::Batch { stage, .. }) => *stage == key_stage,
         PhysicalPlan::Filter(input, _)
         | PhysicalPlan::Project(input, _)
-        | PhysicalPlan::Sort(input, ..)
-        | PhysicalPlan::Limit(input, ..)
-        | PhysicalPlan::Distinct(input) => is_empty_without_keys(input, keys),
+        | PhysicalPlan::Sort { input, .. }
+        | PhysicalPlan::Limit { input, .. }
+        | PhysicalPlan::Distinct(input) => is_empty_without_keys(input, key_stage),
         // A scalar aggregate yields a row even for empty input.
-        PhysicalPlan::Aggregate(group) => {
-            (group.mode.is_partial() || !group.keys.is_empty())
-                && is_empty_without_keys(&group.input, keys)
+        PhysicalPlan::Aggregate(aggregate) => {
+            (aggregate.mode.is_partial() || !aggregate.keys.is_empty())
+                && is_empty_without_keys(&aggregate.input, key_stage)
         }
         PhysicalPlan::Join(join) if join.join_type != JoinType::Full => {
-            let needs_right =
-                join.join_type == JoinType::Inner || join.left == PhysicalPlan::StageOutput(keys);
-            is_empty_without_keys(&join.left, keys)
-                || needs_right && is_empty_without_keys(&join.right, keys)
+            let needs_right = join.join_type == JoinType::Inner
+                || join.left == PhysicalPlan::StageOutput(key_stage);
+            is_empty_without_keys(&join.left, key_stage)
+                || needs_right && is_empty_without_keys(&join.right, key_stage)
         }
         _ => false,
     }
@@ -39,17 +39,18 @@ fn is_empty_without_keys(step: &PhysicalPlan, keys: usize) -> bool {
 /// Whether an index-only scan suffices. Writes and locking reads need row IDs, which the index
 /// lacks. An asynchronously maintained index may be stale, so it never qualifies.
 fn is_covering(table: &Table, index: &Index, columns: &[ColumnId], needed: &ColumnSet) -> bool {
-    let has = |pos: usize| index.references_column(pos) || table.sharding.columns.contains(&pos);
+    let is_in_index =
+        |pos: usize| index.references_column(pos) || table.sharding.columns.contains(&pos);
     index.scope == IndexScope::Global
         && !index.included.is_empty()
-        && columns.iter().enumerate().all(|(pos, id)| has(pos) || !needed.contains(*id))
+        && columns.iter().enumerate().all(|(pos, id)| is_in_index(pos) || !needed.contains(*id))
 }
 
 impl Exchange {
     /// Whether shards that receive no rows can skip `plan`.
     #[must_use]
-    pub fn prunes_shards(&self, step: &PhysicalPlan) -> bool {
-        self.repartition.is_some() && is_empty_without_keys(step, self.stage)
+    pub fn prunes_shards(&self, plan: &PhysicalPlan) -> bool {
+        self.repartition.is_some() && is_empty_without_keys(plan, self.stage)
     }
 }
 
@@ -58,10 +59,10 @@ impl DistributedPlan {
     #[must_use]
     pub fn scatters(&self, shard_count: usize) -> bool {
         self.stages.iter().any(|stage| match &stage.kind {
-            StageKind::Remote { step, shards, exchanges } => {
+            StageKind::Remote { physical_plan: plan, shards, exchanges } => {
                 shard_count > 1
                     && shards.len() == shard_count
-                    && !exchanges.iter().any(|it| it.prunes_shards(step))
+                    && !exchanges.iter().any(|it| it.prunes_shards(plan))
             }
             StageKind::Local(_) | StageKind::Iterate { .. } => false,
         })
@@ -79,19 +80,20 @@ impl Planner<'_> {
     ) -> SqlResult<()> {
         let Location::Shards(shards, _) = &scan.location else { return Ok(()) };
         for (pos, index) in table.indexes.iter().enumerate().filter(|_| shards.len() > 1) {
-            let Some(entries) = &index.backing_table else { continue };
+            let Some(index_table) = &index.backing_table else { continue };
             let key = scan.columns[index.columns[0]];
             if !self.has_equality_bounds(key, conditions)
                 || !implies_index_predicate(index, &scan.columns, conditions)
             {
                 continue;
             }
-            let mut index_scan = self.plan_scan(entries, &scan.columns, conditions, needed)?;
+            let mut index_scan = self.plan_scan(index_table, &scan.columns, conditions, needed)?;
             if index_scan.location == Location::Anywhere {
                 continue;
             }
-            index_scan.rows =
-                conditions.iter().fold(scan.rows, |rows, it| self.estimate_filtered_rows(rows, it));
+            index_scan.estimated_rows = conditions
+                .iter()
+                .fold(scan.estimated_rows, |rows, it| self.estimate_filtered_rows(rows, it));
             index_scan.explain =
                 self.explain_node(|| format!("Global Index Scan using {}", index.name), vec![]);
             if is_covering(table, index, &scan.columns, needed) {
@@ -107,14 +109,15 @@ impl Planner<'_> {
             );
             let stage = self.stages.len() - 1;
             let (columns, rule) = ((1..required.len()).collect(), table.sharding.rule.clone());
-            let split = Some((Sharding { columns, rule }, self.shards));
-            scan.exchanges.push(Exchange { stage, repartition: split });
-            scan.step = PhysicalPlan::Scan(
+            let repartition = Some((Sharding { columns, rule }, self.shard_count));
+            scan.exchanges.push(Exchange { stage, repartition: repartition });
+            scan.physical_plan = PhysicalPlan::Scan(
                 table.name.clone(),
                 AccessPath::Batch { index: pos, stage, key_positions: vec![0] },
             );
-            let text = || format!("Index Lookup on {} (shards located by {})", table.name, index.name);
-            scan.explain = self.explain_node(text, vec![index_scan.explain]);
+            let label =
+                || format!("Index Lookup on {} (shards located by {})", table.name, index.name);
+            scan.explain = self.explain_node(label, vec![index_scan.explain]);
             break;
         }
         Ok(())
@@ -130,9 +133,13 @@ impl Planner<'_> {
     ) -> Option<(usize, ColumnId)> {
         let (Expr::Column(indexed), Expr::Column(key)) = (indexed, key) else { return None };
         let (table, column, _) = self.column_info.get(*indexed as usize)?.source.as_ref()?;
-        let step = if let PhysicalPlan::Filter(input, _) = &side.step { input } else { &side.step };
+        let plan = if let PhysicalPlan::Filter(input, _) = &side.physical_plan {
+            input
+        } else {
+            &side.physical_plan
+        };
         let is_scan =
-            matches!(step, PhysicalPlan::Scan(name, AccessPath::FullScan) if *name == table.name);
+            matches!(plan, PhysicalPlan::Scan(name, AccessPath::FullScan) if *name == table.name);
         let index = table
             .indexes
             .iter()
@@ -143,29 +150,27 @@ impl Planner<'_> {
     pub(super) fn use_lookup_scan(
         &self,
         side: &mut Fragment,
-        sent: &Fragment,
+        key_source: &Fragment,
         (index, key): (usize, ColumnId),
     ) {
-        let step = match &mut side.step {
+        let plan = match &mut side.physical_plan {
             PhysicalPlan::Filter(input, _) => input,
-            step => step,
+            plan => plan,
         };
-        let position = sent.columns.iter().position(|it| *it == key);
+        let position = key_source.columns.iter().position(|it| *it == key);
         if let (
             PhysicalPlan::Scan(table, access),
             PhysicalPlan::StageOutput(stage),
             Some(position),
-        ) = (step, &sent.step, position)
+        ) = (plan, &key_source.physical_plan, position)
         {
             *access = AccessPath::Batch { index, stage: *stage, key_positions: vec![position] };
             let mut explain = &mut side.explain;
             while !explain.children.is_empty() {
                 explain = &mut explain.children[0];
             }
-            *explain = self.explain_node(
-                || format!("Index Lookup on {table} (batched join keys)"),
-                vec![],
-            );
+            *explain = self
+                .explain_node(|| format!("Index Lookup on {table} (batched join keys)"), vec![]);
         }
     }
 }

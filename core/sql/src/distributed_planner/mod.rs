@@ -51,19 +51,19 @@ pub struct DistributedPlan {
 pub struct Stage {
     pub kind: StageKind,
     /// Whether to hash the first output column for IN.
-    pub is_set: bool,
+    pub builds_hash_set: bool,
 }
 
 #[derive(Clone, Debug)]
 pub enum StageKind {
     /// Runs on shards and gathers the results.
-    Remote { step: Rc<PhysicalPlan>, shards: Vec<usize>, exchanges: Vec<Exchange> },
+    Remote { physical_plan: Rc<PhysicalPlan>, shards: Vec<usize>, exchanges: Vec<Exchange> },
     /// Runs at the gateway.
     Local(PhysicalPlan),
     /// Repeats the stages after `work_table` until `physical_plan` yields no rows. Outputs the rows of all
     /// iterations.
     Iterate {
-        step: PhysicalPlan,
+        physical_plan: PhysicalPlan,
         /// Stage holding the previous iteration's rows; initially the non-recursive term.
         work_table: usize,
         /// Stages that run only once.
@@ -95,11 +95,11 @@ enum Location {
 /// A physical subplan and the location of its output.
 #[derive(Clone, Debug)]
 struct Fragment {
-    step: PhysicalPlan,
+    physical_plan: PhysicalPlan,
     columns: Vec<ColumnId>,
     location: Location,
     /// Estimated cardinality.
-    rows: u64,
+    estimated_rows: u64,
     exchanges: Vec<Exchange>,
     explain: ExplainNode,
 }
@@ -120,14 +120,14 @@ pub struct Rewrites {
 
 #[derive(Debug)]
 pub struct Planner<'p> {
-    pub shards: usize,
+    pub shard_count: usize,
     /// Row counts by table and shard.
-    pub sizes: &'p BTreeMap<String, Vec<u64>>,
+    pub row_counts: &'p BTreeMap<String, Vec<u64>>,
     pub statistics: &'p BTreeMap<String, Statistics>,
     pub column_info: &'p [ColumnInfo],
     pub dialect: Dialect,
     /// Whether to build EXPLAIN output.
-    pub explains: bool,
+    pub explain_enabled: bool,
     /// Overrides the cost model where applicable.
     pub forced_join: Option<JoinStrategy>,
     pub rewrites: Rewrites,
@@ -142,19 +142,22 @@ pub struct Planner<'p> {
 impl<'p> Planner<'p> {
     #[must_use]
     pub fn new(
-        shards: usize,
-        (sizes, statistics): (&'p BTreeMap<String, Vec<u64>>, &'p BTreeMap<String, Statistics>),
+        shard_count: usize,
+        (row_counts, statistics): (
+            &'p BTreeMap<String, Vec<u64>>,
+            &'p BTreeMap<String, Statistics>,
+        ),
         column_info: &'p [ColumnInfo],
         dialect: Dialect,
-        explains: bool,
+        explain_enabled: bool,
     ) -> Self {
         Self {
-            shards,
-            sizes,
+            shard_count,
+            row_counts,
             statistics,
             column_info,
             dialect,
-            explains,
+            explain_enabled,
             forced_join: None,
             rewrites: Rewrites::default(),
             stages: Vec::new(),
@@ -165,13 +168,13 @@ impl<'p> Planner<'p> {
         }
     }
 
-    pub fn schedule(mut self, plan: &LogicalPlan) -> SqlResult<DistributedPlan> {
+    pub fn build_plan(mut self, plan: &LogicalPlan) -> SqlResult<DistributedPlan> {
         let fragment = self.plan_node(plan, &ColumnSet::from_columns(&plan.columns))?;
         let fragment = Self::project_columns(fragment, &plan.columns);
         let fragment = self.gather(fragment, &ColumnSet::from_columns(&plan.columns));
         self.subplans.insert(0, fragment.explain);
         let explain = ExplainNode { children: self.subplans, ..ExplainNode::default() };
-        Ok(DistributedPlan { stages: self.stages, root: fragment.step, explain })
+        Ok(DistributedPlan { stages: self.stages, root: fragment.physical_plan, explain })
     }
 
     /// Plans an operator. Columns outside `needed` may be dropped.
@@ -182,18 +185,20 @@ impl<'p> Planner<'p> {
             LogicalOp::Filter(input, conditions) => self.plan_filter(input, conditions, needed),
             LogicalOp::Project(input, exprs) => self.plan_project(plan, input, exprs, needed),
             LogicalOp::InnerJoin(inputs, on) => self.plan_inner_join(inputs, on, needed, u64::MAX),
-            LogicalOp::OuterJoin(outer) => self.outer(outer, needed, u64::MAX),
-            LogicalOp::Aggregate(group) => self.group(plan, group),
+            LogicalOp::OuterJoin(outer) => self.plan_outer_join(outer, needed, u64::MAX),
+            LogicalOp::Aggregate(aggregation) => self.plan_aggregate(plan, aggregation),
             LogicalOp::Window(input, calls) => self.plan_window(plan, input, calls, needed),
-            LogicalOp::Series(parts) => self.plan_series(plan, parts),
+            LogicalOp::Series(args) => self.plan_series(plan, args),
             LogicalOp::DistinctOn(input, keys) => self.plan_distinct_on(input, keys, needed),
-            LogicalOp::Lateral(lateral) => self.lateral(lateral, needed),
+            LogicalOp::Lateral(lateral) => self.plan_lateral(lateral, needed),
             LogicalOp::Sort(input, keys) => self.plan_sort(input, keys, needed),
-            LogicalOp::Limit(input, skip, count) => self.plan_limit(input, *skip, *count, needed),
+            LogicalOp::Limit { input, offset, count } => {
+                self.plan_limit(input, *offset, *count, needed)
+            }
             LogicalOp::Distinct(input) => self.plan_distinct(input),
             LogicalOp::Set(operator, inputs) => self.plan_set_operation(plan, *operator, inputs),
-            LogicalOp::Recursive(recursive) => self.recursive(plan, recursive),
-            LogicalOp::WorkTable(number) => self.plan_work_table(plan, *number),
+            LogicalOp::Recursive(recursive) => self.plan_recursive_cte(plan, recursive),
+            LogicalOp::WorkTable(cte_id) => self.plan_work_table(plan, *cte_id),
         }
     }
 
@@ -215,9 +220,17 @@ impl<'p> Planner<'p> {
         } else {
             Location::Gateway
         };
-        let explain = self.explain_node(|| format!("Values Scan (rows={})", rows.len()), Vec::new());
-        let (step, rows) = (PhysicalPlan::Values(compiled), rows.len() as u64);
-        Ok(Fragment { step, columns: plan.columns.clone(), location, rows, exchanges, explain })
+        let explain =
+            self.explain_node(|| format!("Values Scan (rows={})", rows.len()), Vec::new());
+        let (physical_plan, estimated_rows) = (PhysicalPlan::Values(compiled), rows.len() as u64);
+        Ok(Fragment {
+            physical_plan,
+            columns: plan.columns.clone(),
+            location,
+            estimated_rows,
+            exchanges,
+            explain,
+        })
     }
 
     fn plan_filter(
@@ -251,7 +264,7 @@ impl<'p> Planner<'p> {
             if is_deferred && self.rewrites.semi_join && self.outer_scopes.is_empty() {
                 for condition in core::mem::take(&mut conditions) {
                     match semi_join::SemiJoin::from_predicate(condition, &fragment) {
-                        Some(semi) => fragment = self.semi(fragment, &semi, required)?,
+                        Some(semi) => fragment = self.plan_semi_join(fragment, &semi, required)?,
                         None => conditions.push(condition),
                     }
                 }
@@ -264,26 +277,27 @@ impl<'p> Planner<'p> {
             }
             let mut compiled = Vec::with_capacity(conditions.len());
             for condition in &conditions {
-                compiled.push(self.compile_for(condition, &mut fragment)?);
+                compiled.push(self.compile_for_fragment(condition, &mut fragment)?);
             }
-            if let Some(probe) = SubqueryProbe::from_predicates(&fragment.step, &compiled) {
-                fragment.step = PhysicalPlan::Probe(probe.into());
+            if let Some(probe) = SubqueryProbe::from_predicates(&fragment.physical_plan, &compiled)
+            {
+                fragment.physical_plan = PhysicalPlan::Probe(probe.into());
                 fragment.explain = self.explain_node(
                     || "Hash Lookup (hash table built once)".into(),
                     vec![fragment.explain],
                 );
             }
-            fragment.rows = conditions
+            fragment.estimated_rows = conditions
                 .iter()
-                .fold(fragment.rows, |rows, it| self.estimate_filtered_rows(rows, it));
-            let text = || {
+                .fold(fragment.estimated_rows, |rows, it| self.estimate_filtered_rows(rows, it));
+            let label = || {
                 let formatted =
                     conditions.iter().map(|it| super::plan::format_expr(it, self.column_info));
                 format!("Filter: {}", formatted.collect::<Vec<_>>().join(" AND "))
             };
-            let children = core::mem::take(&mut fragment.explain);
-            fragment.explain = self.explain_node(text, vec![children]);
-            fragment.step = PhysicalPlan::Filter(fragment.step.into(), compiled);
+            let child = core::mem::take(&mut fragment.explain);
+            fragment.explain = self.explain_node(label, vec![child]);
+            fragment.physical_plan = PhysicalPlan::Filter(fragment.physical_plan.into(), compiled);
         }
         Ok(fragment)
     }
@@ -314,9 +328,9 @@ impl<'p> Planner<'p> {
         }
         let mut compiled = Vec::with_capacity(retained.len());
         for expr in &retained {
-            compiled.push(self.compile_for(expr, &mut fragment)?);
+            compiled.push(self.compile_for_fragment(expr, &mut fragment)?);
         }
-        fragment.step = PhysicalPlan::Project(fragment.step.into(), compiled);
+        fragment.physical_plan = PhysicalPlan::Project(fragment.physical_plan.into(), compiled);
         // Pass-through columns preserve the partitioning.
         if let Location::Shards(_, Some(partitioning)) = &mut fragment.location {
             partitioning.retain_columns(&|id| retained.contains(&&Expr::Column(id)));
@@ -333,7 +347,7 @@ impl<'p> Planner<'p> {
             |id: &ColumnId| fragment.columns.iter().position(|it| it == id).unwrap_or(usize::MAX);
         let compiled: Vec<PhysicalExpr> =
             columns.iter().map(|id| Expr::Column(ColumnSlot::Local(pos(id)))).collect();
-        fragment.step = PhysicalPlan::Project(fragment.step.into(), compiled);
+        fragment.physical_plan = PhysicalPlan::Project(fragment.physical_plan.into(), compiled);
         fragment.columns = columns.to_vec();
         fragment
     }
@@ -353,39 +367,42 @@ impl<'p> Planner<'p> {
         let retained: Vec<ColumnId> =
             fragment.columns.iter().copied().filter(|it| needed.contains(*it)).collect();
         let fragment = Self::project_columns(fragment, &retained);
-        let text = || {
-            if fragment.exchanges.iter().any(|it| it.prunes_shards(&fragment.step)) {
+        let label = || {
+            if fragment.exchanges.iter().any(|it| it.prunes_shards(&fragment.physical_plan)) {
                 return format!(
                     "Gather (rows={}) from the shards that own a lookup key",
-                    fragment.rows
+                    fragment.estimated_rows
                 );
             }
-            let (some, all) = (shards.len(), self.shards);
-            let which = match some {
+            let (target_count, shard_count) = (shards.len(), self.shard_count);
+            let targets = match target_count {
                 0 => "no shards".into(),
-                _ if some == all => "all shards".into(),
+                _ if target_count == shard_count => "all shards".into(),
                 _ => {
                     let names: Vec<String> =
                         shards.iter().map(|shard| format!("n{}", shard + 1)).collect();
                     names.join(", ")
                 }
             };
-            format!("Gather (rows={}) from {which} ({some} of {all})", fragment.rows)
+            format!(
+                "Gather (rows={}) from {targets} ({target_count} of {shard_count})",
+                fragment.estimated_rows
+            )
         };
-        let mut explain = self.explain_node(text, vec![fragment.explain]);
+        let mut explain = self.explain_node(label, vec![fragment.explain]);
         explain.stage = Some(self.stages.len());
-        explain.estimated_rows = fragment.rows;
+        explain.estimated_rows = fragment.estimated_rows;
         let kind = StageKind::Remote {
-            step: Rc::new(fragment.step),
+            physical_plan: Rc::new(fragment.physical_plan),
             shards,
             exchanges: fragment.exchanges,
         };
-        self.stages.push(Stage { kind, is_set: false });
+        self.stages.push(Stage { kind, builds_hash_set: false });
         Fragment {
-            step: PhysicalPlan::StageOutput(self.stages.len() - 1),
+            physical_plan: PhysicalPlan::StageOutput(self.stages.len() - 1),
             columns: fragment.columns,
             location: Location::Gateway,
-            rows: fragment.rows,
+            estimated_rows: fragment.estimated_rows,
             exchanges: Vec::new(),
             explain,
         }
@@ -393,11 +410,11 @@ impl<'p> Planner<'p> {
 
     fn explain_node(
         &self,
-        text: impl FnOnce() -> String,
+        label: impl FnOnce() -> String,
         children: Vec<ExplainNode>,
     ) -> ExplainNode {
-        if self.explains {
-            ExplainNode { text: text(), children, ..ExplainNode::default() }
+        if self.explain_enabled {
+            ExplainNode { text: label(), children, ..ExplainNode::default() }
         } else {
             ExplainNode::default()
         }
@@ -406,8 +423,8 @@ impl<'p> Planner<'p> {
 
 impl Fragment {
     /// Whether rows that are equal on the columns accepted by `includes_column` share a shard.
-    fn is_partitioned_by(&self, columns: &dyn Fn(ColumnId) -> bool) -> bool {
-        matches!(&self.location, Location::Shards(_, Some(partitioning)) if partitioning.is_covered_by(columns))
+    fn is_partitioned_by(&self, includes_column: &dyn Fn(ColumnId) -> bool) -> bool {
+        matches!(&self.location, Location::Shards(_, Some(partitioning)) if partitioning.is_covered_by(includes_column))
     }
 
     /// Whether one node has all rows.

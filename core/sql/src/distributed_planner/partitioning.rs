@@ -25,17 +25,17 @@ impl Partitioning {
         Self { rule: rule.clone(), width: key.len(), columns: key }
     }
 
-    fn any_key_column(&self, part: usize, test: &dyn Fn(ColumnId) -> bool) -> bool {
-        self.columns.chunks(self.width).any(|key| test(key[part]))
+    fn any_key_column(&self, key_pos: usize, predicate: &dyn Fn(ColumnId) -> bool) -> bool {
+        self.columns.chunks(self.width).any(|key| predicate(key[key_pos]))
     }
 
-    fn is_key_part(&self, part: usize, expr: &PlanExpr) -> bool {
-        self.any_key_column(part, &|id| *expr == Expr::Column(id))
+    fn is_key_part(&self, key_pos: usize, expr: &PlanExpr) -> bool {
+        self.any_key_column(key_pos, &|id| *expr == Expr::Column(id))
     }
 
     /// Whether `includes_column` accepts the whole key, so that equal rows share a shard.
-    pub(super) fn is_covered_by(&self, columns: &dyn Fn(ColumnId) -> bool) -> bool {
-        (0..self.width).all(|part| self.any_key_column(part, columns))
+    pub(super) fn is_covered_by(&self, includes_column: &dyn Fn(ColumnId) -> bool) -> bool {
+        (0..self.width).all(|key_pos| self.any_key_column(key_pos, includes_column))
     }
 
     pub(super) fn retain_columns(&mut self, is_retained: &dyn Fn(ColumnId) -> bool) {
@@ -44,19 +44,21 @@ impl Partitioning {
 
     /// Requires the same sharding rule and an equality on every key part.
     pub(super) fn is_colocated_with(&self, other: &Self, equi_keys: &EquiKeys<'_>) -> bool {
-        let is_linked = |part| {
-            equi_keys.iter().any(|it| self.is_key_part(part, it.0) && other.is_key_part(part, it.1))
+        let is_equated = |key_pos| {
+            equi_keys
+                .iter()
+                .any(|it| self.is_key_part(key_pos, it.0) && other.is_key_part(key_pos, it.1))
         };
-        self.rule == other.rule && self.width == other.width && (0..self.width).all(is_linked)
+        self.rule == other.rule && self.width == other.width && (0..self.width).all(is_equated)
     }
 
     /// The partitioning that co-locates the other join input, if the join covers the whole key.
     pub(super) fn matching_partitioning(&self, equi_keys: &EquiKeys<'_>) -> Option<Self> {
         let mut key = Vec::new();
-        for part in 0..self.width {
+        for key_pos in 0..self.width {
             key.push(equi_keys.iter().find_map(|pair| match pair {
                 (expr, Expr::Column(id)) | (Expr::Column(id), expr)
-                    if self.is_key_part(part, expr) =>
+                    if self.is_key_part(key_pos, expr) =>
                 {
                     Some(*id)
                 }

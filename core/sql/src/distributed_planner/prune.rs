@@ -19,30 +19,35 @@ const MAX_PREFIXES: u32 = 256;
 pub(super) fn prune_shards(
     rule: &ShardingRule,
     key: &[ColumnId],
-    shards: usize,
+    shard_count: usize,
     conditions: &[PlanExpr],
 ) -> ShardSet {
-    let ShardingRule::Subpartitioned(sub) = rule else {
-        return Pruner { rule, key, shards, budget: Cell::new(MAX_PREFIXES) }
+    let ShardingRule::Subpartitioned(subpartitioning) = rule else {
+        return Pruner { rule, key, shard_count, prefix_budget: Cell::new(MAX_PREFIXES) }
             .prune_conjunction(&[], conditions);
     };
-    let level = |rule, key, shards| {
-        prune_shards(rule, key, shards, conditions).unwrap_or_else(|| (0..shards).collect())
+    let prune_level = |rule, key, shard_count| {
+        prune_shards(rule, key, shard_count, conditions)
+            .unwrap_or_else(|| (0..shard_count).collect())
     };
-    let (outer, inner) = key.split_at(sub.width);
+    let (outer, inner) = key.split_at(subpartitioning.outer_column_count);
     let mut candidates = Vec::new();
-    for pos in level(&sub.outer, outer, sub.partition_count(shards)) {
-        let run = sub.partition_shards(pos, shards);
-        level(&sub.inner, inner, run.len()).iter().for_each(|it| candidates.push(run.start + it));
+    for pos in
+        prune_level(&subpartitioning.outer, outer, subpartitioning.partition_count(shard_count))
+    {
+        let shard_range = subpartitioning.partition_shards(pos, shard_count);
+        prune_level(&subpartitioning.inner, inner, shard_range.len())
+            .iter()
+            .for_each(|it| candidates.push(shard_range.start + it));
     }
-    (candidates.len() < shards).then_some(candidates)
+    (candidates.len() < shard_count).then_some(candidates)
 }
 
 struct Pruner<'p> {
     rule: &'p ShardingRule,
     key: &'p [ColumnId],
-    shards: usize,
-    budget: Cell<u32>,
+    shard_count: usize,
+    prefix_budget: Cell<u32>,
 }
 
 impl Pruner<'_> {
@@ -56,11 +61,15 @@ impl Pruner<'_> {
 
     fn prune_prefix(&self, prefix: &[Value], conditions: &[PlanExpr]) -> ShardSet {
         if prefix.len() == self.key.len() {
-            return Some(alloc::vec![self.rule.shard(prefix, self.shards)]);
+            return Some(alloc::vec![self.rule.shard(prefix, self.shard_count)]);
         }
-        let budget = self.budget.replace(self.budget.get().saturating_sub(1));
-        let further = if budget > 0 { self.prune_conjunction(prefix, conditions) } else { None };
-        intersect(further, Some(self.rule.shards_in_range(prefix, prefix, false, self.shards)))
+        let prefix_budget = self.prefix_budget.replace(self.prefix_budget.get().saturating_sub(1));
+        let narrowed =
+            if prefix_budget > 0 { self.prune_conjunction(prefix, conditions) } else { None };
+        intersect(
+            narrowed,
+            Some(self.rule.shards_in_range(prefix, prefix, false, self.shard_count)),
+        )
     }
 
     /// Prunes on the key column after `prefix`. `conjuncts` are known to hold as well.
@@ -71,19 +80,19 @@ impl Pruner<'_> {
         conjuncts: &[PlanExpr],
     ) -> ShardSet {
         let is_key = |expr: &PlanExpr| *expr == Expr::Column(self.key[prefix.len()]);
-        let extended = |value: &Value| {
-            let mut longer = prefix.to_vec();
-            longer.push(value.clone());
-            longer
+        let extend_prefix = |value: &Value| {
+            let mut values = prefix.to_vec();
+            values.push(value.clone());
+            values
         };
-        let between = |low: &[Value], high: &[Value], is_open| {
-            Some(self.rule.shards_in_range(low, high, is_open, self.shards))
+        let between = |low: &[Value], high: &[Value], high_exclusive| {
+            Some(self.rule.shards_in_range(low, high, high_exclusive, self.shard_count))
         };
         let equal_to = |value: &Value| {
             if value.is_null() {
                 Some(Vec::new())
             } else {
-                self.prune_prefix(&extended(value), conjuncts)
+                self.prune_prefix(&extend_prefix(value), conjuncts)
             }
         };
         match condition {
@@ -94,12 +103,12 @@ impl Pruner<'_> {
             }
             Expr::Compare(op, operands) => {
                 let (op, value) = match &**operands {
-                    (one, Expr::Literal(value)) if is_key(one) => (*op, value),
-                    (Expr::Literal(value), other) if is_key(other) => (op.commuted(), value),
+                    (left, Expr::Literal(value)) if is_key(left) => (*op, value),
+                    (Expr::Literal(value), right) if is_key(right) => (op.commuted(), value),
                     // A comparison with NULL never holds.
-                    (one, other) => {
+                    (left, right) => {
                         let is_null = |it: &PlanExpr| it.literal().is_some_and(Value::is_null);
-                        return (is_null(one) || is_null(other)).then(Vec::new);
+                        return (is_null(left) || is_null(right)).then(Vec::new);
                     }
                 };
                 if value.is_null() {
@@ -108,37 +117,39 @@ impl Pruner<'_> {
                 match op {
                     Comparison::Equal => equal_to(value),
                     Comparison::NotEqual => None,
-                    Comparison::Less => between(prefix, &extended(value), true),
-                    Comparison::LessEqual => between(prefix, &extended(value), false),
-                    _ => between(&extended(value), prefix, false),
+                    Comparison::Less => between(prefix, &extend_prefix(value), true),
+                    Comparison::LessEqual => between(prefix, &extend_prefix(value), false),
+                    _ => between(&extend_prefix(value), prefix, false),
                 }
             }
-            Expr::Between(all, false) if is_key(&all.0) => match (&all.1, &all.2) {
-                (Expr::Literal(low), Expr::Literal(high))
-                    if low.is_null() || high.is_null() || low > high =>
-                {
-                    Some(Vec::new())
+            Expr::Between { operands, negated: false } if is_key(&operands.0) => {
+                match (&operands.1, &operands.2) {
+                    (Expr::Literal(low), Expr::Literal(high))
+                        if low.is_null() || high.is_null() || low > high =>
+                    {
+                        Some(Vec::new())
+                    }
+                    (Expr::Literal(low), Expr::Literal(high)) => {
+                        between(&extend_prefix(low), &extend_prefix(high), false)
+                    }
+                    _ => None,
                 }
-                (Expr::Literal(low), Expr::Literal(high)) => {
-                    between(&extended(low), &extended(high), false)
-                }
-                _ => None,
-            },
-            Expr::In(operand, list, false) if is_key(operand) => {
+            }
+            Expr::In { operand, list, negated: false } if is_key(operand) => {
                 let mut candidates = Some(Vec::new());
                 for item in list {
                     candidates = union(candidates, item.literal().and_then(equal_to));
                 }
                 candidates
             }
-            Expr::IsNull(operand, false) if is_key(operand) => {
-                self.prune_prefix(&extended(&Value::Null), conjuncts)
+            Expr::IsNull { operand, negated: false } if is_key(operand) => {
+                self.prune_prefix(&extend_prefix(&Value::Null), conjuncts)
             }
-            Expr::And(parts) => self.prune_conjunction(prefix, parts),
-            Expr::Or(parts) => {
+            Expr::And(terms) => self.prune_conjunction(prefix, terms),
+            Expr::Or(terms) => {
                 let mut candidates = Some(Vec::new());
-                for part in parts {
-                    candidates = union(candidates, self.prune_predicate(prefix, part, conjuncts));
+                for term in terms {
+                    candidates = union(candidates, self.prune_predicate(prefix, term, conjuncts));
                 }
                 candidates
             }
@@ -147,22 +158,22 @@ impl Pruner<'_> {
     }
 }
 
-fn intersect(one: ShardSet, other: ShardSet) -> ShardSet {
-    match (one, other) {
-        (Some(mut one), Some(other)) => {
-            one.retain(|shard| other.contains(shard));
-            Some(one)
+fn intersect(left: ShardSet, right: ShardSet) -> ShardSet {
+    match (left, right) {
+        (Some(mut left), Some(right)) => {
+            left.retain(|shard| right.contains(shard));
+            Some(left)
         }
-        (one, other) => one.or(other),
+        (left, right) => left.or(right),
     }
 }
 
-fn union(one: ShardSet, other: ShardSet) -> ShardSet {
-    let (mut one, other) = (one?, other?);
-    for shard in other {
-        if let Err(pos) = one.binary_search(&shard) {
-            one.insert(pos, shard);
+fn union(left: ShardSet, right: ShardSet) -> ShardSet {
+    let (mut left, right) = (left?, right?);
+    for shard in right {
+        if let Err(pos) = left.binary_search(&shard) {
+            left.insert(pos, shard);
         }
     }
-    Some(one)
+    Some(left)
 }

@@ -16,67 +16,70 @@ pub(super) struct ActiveCte {
     id: u32,
     /// Stage that holds the work table.
     stage: usize,
-    rows: u64,
+    estimated_rows: u64,
 }
 
 impl Planner<'_> {
-    pub(super) fn recursive(
+    pub(super) fn plan_recursive_cte(
         &mut self,
         plan: &LogicalPlan,
-        recursive: &RecursiveCte,
+        cte: &RecursiveCte,
     ) -> SqlResult<Fragment> {
         // The CTE is uncorrelated, so it is computed up front.
         let outer_scopes = core::mem::take(&mut self.outer_scopes);
-        let was_inside = core::mem::replace(&mut self.in_shard_subquery, false);
-        let mut base = self.plan_at_gateway(&recursive.base)?;
-        if !recursive.union_all {
+        let was_in_shard_subquery = core::mem::replace(&mut self.in_shard_subquery, false);
+        let mut base = self.plan_at_gateway(&cte.base_term)?;
+        if !cte.union_all {
             base = self.add_distinct(base);
         }
-        let (rows, first) = (base.rows, base.explain);
-        self.stages.push(Stage { kind: StageKind::Local(base.step), is_set: false });
-        let from = self.stages.len() - 1;
-        self.active_ctes.push(ActiveCte { id: recursive.id, stage: from, rows });
-        let next = self.plan_at_gateway(&recursive.next)?;
+        let (estimated_rows, base_explain) = (base.estimated_rows, base.explain);
+        self.stages
+            .push(Stage { kind: StageKind::Local(base.physical_plan), builds_hash_set: false });
+        let work_table = self.stages.len() - 1;
+        self.active_ctes.push(ActiveCte { id: cte.id, stage: work_table, estimated_rows });
+        let recursive_term = self.plan_at_gateway(&cte.recursive_term)?;
         self.active_ctes.pop();
-        let loop_invariant = self.loop_invariant_stages(from);
-        let RecursiveCte { union_all: all, limit, .. } = *recursive;
-        let work = StageKind::Iterate {
-            step: next.step,
-            work_table: from,
+        let loop_invariant = self.loop_invariant_stages(work_table);
+        let RecursiveCte { union_all, limit, .. } = *cte;
+        let kind = StageKind::Iterate {
+            physical_plan: recursive_term.physical_plan,
+            work_table: work_table,
             loop_invariant,
-            union_all: all,
+            union_all: union_all,
             limit,
         };
-        self.stages.push(Stage { kind: work, is_set: false });
+        self.stages.push(Stage { kind: kind, builds_hash_set: false });
         self.outer_scopes = outer_scopes;
-        self.in_shard_subquery = was_inside;
+        self.in_shard_subquery = was_in_shard_subquery;
         let iteration = self.explain_node(
             || "Recursive Term (repeats until it returns no rows)".into(),
-            vec![next.explain],
+            vec![recursive_term.explain],
         );
-        let explain =
-            self.explain_node(|| "Recursive Union".into(), vec![first, iteration]);
+        let explain = self.explain_node(|| "Recursive Union".into(), vec![base_explain, iteration]);
         Ok(self.stage_fragment(
             self.stages.len() - 1,
             &plan.columns,
-            rows.saturating_mul(ESTIMATED_ITERATIONS),
+            estimated_rows.saturating_mul(ESTIMATED_ITERATIONS),
             explain,
         ))
     }
 
     pub(super) fn plan_work_table(&mut self, plan: &LogicalPlan, id: u32) -> SqlResult<Fragment> {
         let Some(cte) = self.active_ctes.iter().rev().find(|it| it.id == id).copied() else {
-            return Err(SqlError::new(SqlState::InternalError, "work table referenced outside its recursive CTE"));
+            return Err(SqlError::new(
+                SqlState::InternalError,
+                "work table referenced outside its recursive CTE",
+            ));
         };
         let explain = self.explain_node(|| "WorkTable Scan".into(), Vec::new());
-        Ok(self.stage_fragment(cte.stage, &plan.columns, cte.rows, explain))
+        Ok(self.stage_fragment(cte.stage, &plan.columns, cte.estimated_rows, explain))
     }
 
     fn stage_fragment(
         &self,
         stage: usize,
         columns: &[ColumnId],
-        rows: u64,
+        estimated_rows: u64,
         explain: super::ExplainNode,
     ) -> Fragment {
         // A subquery on a shard needs the rows broadcast.
@@ -86,10 +89,10 @@ impl Planner<'_> {
             (Location::Gateway, Vec::new())
         };
         Fragment {
-            step: PhysicalPlan::StageOutput(stage),
+            physical_plan: PhysicalPlan::StageOutput(stage),
             columns: columns.to_vec(),
             location,
-            rows,
+            estimated_rows,
             exchanges,
             explain,
         }
@@ -102,11 +105,13 @@ impl Planner<'_> {
     }
 
     /// Remote stages after the stage `work_table` that do not depend on it.
-    fn loop_invariant_stages(&self, from: usize) -> Vec<usize> {
+    fn loop_invariant_stages(&self, work_table: usize) -> Vec<usize> {
         let mut loop_invariant = Vec::new();
-        for (pos, stage) in self.stages.iter().enumerate().skip(from + 1) {
+        for (pos, stage) in self.stages.iter().enumerate().skip(work_table + 1) {
             if let StageKind::Remote { exchanges, .. } = &stage.kind
-                && exchanges.iter().all(|it| it.stage < from || loop_invariant.contains(&it.stage))
+                && exchanges
+                    .iter()
+                    .all(|it| it.stage < work_table || loop_invariant.contains(&it.stage))
             {
                 loop_invariant.push(pos);
             }

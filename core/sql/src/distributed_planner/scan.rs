@@ -27,10 +27,10 @@ const EQUALITY_SCORE: u32 = 4;
 const IN_LIST_SCORE: u32 = 3;
 
 enum Bounds {
-/// The column equals one of these values.
+    /// The column equals one of these values.
     Equal(Vec<PlanExpr>),
     /// Each bound holds one expression, or none if that end is unbounded.
-    Between(Vec<PlanExpr>, Vec<PlanExpr>),
+    Between { low: Vec<PlanExpr>, high: Vec<PlanExpr> },
 }
 
 pub(super) fn implies_index_predicate(
@@ -38,8 +38,9 @@ pub(super) fn implies_index_predicate(
     columns: &[ColumnId],
     conditions: &[PlanExpr],
 ) -> bool {
-    let known = || conditions.iter().filter_map(|it| compile_scalar(it, columns).ok()).collect();
-    index.partial.as_ref().is_none_or(|it| it.is_implied_by(&Expr::And(known())))
+    let conjuncts =
+        || conditions.iter().filter_map(|it| compile_scalar(it, columns).ok()).collect();
+    index.partial.as_ref().is_none_or(|it| it.is_implied_by(&Expr::And(conjuncts())))
 }
 
 /// Whether one column is equated with two different constants.
@@ -49,7 +50,10 @@ fn is_contradictory(conditions: &[PlanExpr]) -> bool {
         if let Expr::Compare(Comparison::Equal, operands) = condition
             && let (Expr::Column(id), Expr::Literal(value)) = &**operands
         {
-            if equalities.iter().any(|(other, known)| *other == id && *known != value) {
+            if equalities
+                .iter()
+                .any(|(other_id, other_value)| *other_id == id && *other_value != value)
+            {
                 return true;
             }
             equalities.push((id, value));
@@ -67,20 +71,20 @@ impl Planner<'_> {
         conditions: &[PlanExpr],
         needed: &ColumnSet,
     ) -> SqlResult<Fragment> {
-        let sizes = self.sizes.get(&table.name);
-        let total: u64 = sizes.map_or(0, |sizes| sizes.iter().sum());
+        let row_counts = self.row_counts.get(&table.name);
+        let total_rows: u64 = row_counts.map_or(0, |row_counts| row_counts.iter().sum());
         let rule = &table.sharding.rule;
         let key = table.sharding.key(columns);
-        let (location, rows) = if *rule == ShardingRule::Reference {
-            let rows = total / self.shards as u64;
+        let (location, estimated_rows) = if *rule == ShardingRule::Reference {
+            let rows = total_rows / self.shard_count as u64;
             (if self.in_shard_subquery { Location::Anywhere } else { Location::Replicated }, rows)
         } else if self.in_shard_subquery {
-            (Location::Anywhere, total)
+            (Location::Anywhere, total_rows)
         } else {
-            let found = prune_shards(rule, &key, self.shards, conditions);
-            let found = if is_contradictory(conditions) { Some(Vec::new()) } else { found };
-            let shards = found.unwrap_or_else(|| (0..self.shards).collect());
-            let rows = shards.iter().filter_map(|it| sizes?.get(*it)).sum();
+            let pruned = prune_shards(rule, &key, self.shard_count, conditions);
+            let pruned = if is_contradictory(conditions) { Some(Vec::new()) } else { pruned };
+            let shards = pruned.unwrap_or_else(|| (0..self.shard_count).collect());
+            let rows = shards.iter().filter_map(|it| row_counts?.get(*it)).sum();
             (Location::Shards(shards, Some(Partitioning::new(rule, key))), rows)
         };
         if let Location::Shards(shards, _) = &location
@@ -90,39 +94,39 @@ impl Planner<'_> {
                 || format!("Empty Result (all shards of {} pruned)", table.name),
                 Vec::new(),
             );
-            let (step, columns) = (PhysicalPlan::Values(Vec::new()), columns.to_vec());
+            let (physical_plan, columns) = (PhysicalPlan::Values(Vec::new()), columns.to_vec());
             return Ok(Fragment {
-                step,
+                physical_plan,
                 columns,
                 location: Location::Anywhere,
-                rows: 0,
+                estimated_rows: 0,
                 exchanges: Vec::new(),
                 explain,
             });
         }
         // Global indexes have no row counts.
-        let access = if total > SEQ_SCAN_MAX_ROWS || sizes.is_none() {
+        let access = if total_rows > SEQ_SCAN_MAX_ROWS || row_counts.is_none() {
             self.choose_access_path(table, columns, conditions)?
         } else {
             AccessPath::FullScan
         };
-        let text = || {
+        let label = || {
             let method = match &access {
                 AccessPath::FullScan => "Seq Scan".into(),
-                AccessPath::Index(pos, _) | AccessPath::Batch { index: pos, .. } => {
+                AccessPath::Index { index: pos, .. } | AccessPath::Batch { index: pos, .. } => {
                     format!("Index Scan using {}", table.indexes[*pos].name)
                 }
             };
             let sharding = table.describe_sharding();
-            format!("{method} on {} (rows={rows}), sharded by {sharding}", table.name)
+            format!("{method} on {} (rows={estimated_rows}), sharded by {sharding}", table.name)
         };
-        let explain = self.explain_node(text, Vec::new());
-        let step = PhysicalPlan::Scan(table.name.clone(), access);
+        let explain = self.explain_node(label, Vec::new());
+        let physical_plan = PhysicalPlan::Scan(table.name.clone(), access);
         let mut scan = Fragment {
-            step,
+            physical_plan,
             columns: columns.to_vec(),
             location,
-            rows,
+            estimated_rows,
             exchanges: Vec::new(),
             explain,
         };
@@ -153,17 +157,17 @@ impl Planner<'_> {
             return Ok(AccessPath::FullScan);
         }
         let mut compiled = Vec::with_capacity(best_ranges.len());
-        for (equal, low, high) in best_ranges {
+        for (equality_prefix, low, high) in best_ranges {
             let mut compile = |exprs: &[PlanExpr]| -> SqlResult<Vec<PhysicalExpr>> {
                 self.compile_exprs(exprs, &[], self.in_shard_subquery, &mut Vec::new())
             };
             compiled.push(IndexRange {
-                equal: compile(&equal)?,
+                prefix: compile(&equality_prefix)?,
                 low: compile(&low)?,
                 high: compile(&high)?,
             });
         }
-        Ok(AccessPath::Index(best_index, compiled))
+        Ok(AccessPath::Index { index: best_index, ranges: compiled })
     }
 
     /// Returns a score (0 is useless) and ranges as (equality prefix, low, high).
@@ -174,16 +178,16 @@ impl Planner<'_> {
         columns: &[ColumnId],
         conditions: &[PlanExpr],
     ) -> (u32, Vec<(Vec<PlanExpr>, Vec<PlanExpr>, Vec<PlanExpr>)>) {
-        let mut equal = Vec::new();
+        let mut equality_prefix = Vec::new();
         for (pos, column) in index.columns.iter().enumerate() {
-            let known =
+            let column_bounds =
                 conditions.iter().filter_map(|it| self.bounds(columns[*column], columns, it));
             let (mut lower_bound, mut upper_bound) = (Vec::new(), Vec::new());
             let mut values = None;
-            for bounds in known {
+            for bounds in column_bounds {
                 match bounds {
                     Bounds::Equal(list) => values = Some(list),
-                    Bounds::Between(low, high) => {
+                    Bounds::Between { low, high } => {
                         lower_bound = if low.is_empty() { lower_bound } else { low };
                         upper_bound = if high.is_empty() { upper_bound } else { high };
                     }
@@ -191,28 +195,32 @@ impl Planner<'_> {
             }
             let prefix_score = EQUALITY_SCORE * pos as u32;
             match values {
-                Some(mut list) if list.len() == 1 => equal.append(&mut list),
+                Some(mut list) if list.len() == 1 => equality_prefix.append(&mut list),
                 Some(list) => {
                     let point_range = |value: PlanExpr| {
-                        let equal = equal.iter().cloned().chain([value]).collect();
-                        (equal, Vec::new(), Vec::new())
+                        let equality_prefix =
+                            equality_prefix.iter().cloned().chain([value]).collect();
+                        (equality_prefix, Vec::new(), Vec::new())
                     };
-                    return (prefix_score + IN_LIST_SCORE, list.into_iter().map(point_range).collect());
+                    return (
+                        prefix_score + IN_LIST_SCORE,
+                        list.into_iter().map(point_range).collect(),
+                    );
                 }
                 None if lower_bound.is_empty() && upper_bound.is_empty() => {
-                    return (prefix_score, vec![(equal, Vec::new(), Vec::new())]);
+                    return (prefix_score, vec![(equality_prefix, Vec::new(), Vec::new())]);
                 }
                 None => {
                     let score = prefix_score
                         + u32::from(!lower_bound.is_empty())
                         + u32::from(!upper_bound.is_empty());
-                    return (score, vec![(equal, lower_bound, upper_bound)]);
+                    return (score, vec![(equality_prefix, lower_bound, upper_bound)]);
                 }
             }
         }
         (
             EQUALITY_SCORE * index.columns.len() as u32 + u32::from(index.unique),
-            vec![(equal, Vec::new(), Vec::new())],
+            vec![(equality_prefix, Vec::new(), Vec::new())],
         )
     }
 
@@ -234,11 +242,11 @@ impl Planner<'_> {
         };
         match condition {
             Expr::Compare(op, operands) => {
-                let (one, other) = &**operands;
-                let (op, value) = if is_column(one) && is_constant(other) {
-                    (*op, other)
-                } else if is_column(other) && is_constant(one) {
-                    (op.commuted(), one)
+                let (left, right) = &**operands;
+                let (op, value) = if is_column(left) && is_constant(right) {
+                    (*op, right)
+                } else if is_column(right) && is_constant(left) {
+                    (op.commuted(), left)
                 } else {
                     return None;
                 };
@@ -247,17 +255,24 @@ impl Planner<'_> {
                     Comparison::Equal => Some(Bounds::Equal(value)),
                     Comparison::NotEqual => None,
                     Comparison::Less | Comparison::LessEqual => {
-                        Some(Bounds::Between(Vec::new(), value))
+                        Some(Bounds::Between { low: Vec::new(), high: value })
                     }
-                    _ => Some(Bounds::Between(value, Vec::new())),
+                    _ => Some(Bounds::Between { low: value, high: Vec::new() }),
                 }
             }
-            Expr::Between(all, false)
-                if is_column(&all.0) && is_constant(&all.1) && is_constant(&all.2) =>
+            Expr::Between { operands, negated: false }
+                if is_column(&operands.0)
+                    && is_constant(&operands.1)
+                    && is_constant(&operands.2) =>
             {
-                Some(Bounds::Between(vec![all.1.clone()], vec![all.2.clone()]))
+                Some(Bounds::Between {
+                    low: vec![operands.1.clone()],
+                    high: vec![operands.2.clone()],
+                })
             }
-            Expr::In(it, list, false) if is_column(it) && list.iter().all(is_constant) => {
+            Expr::In { operand, list, negated: false }
+                if is_column(operand) && list.iter().all(is_constant) =>
+            {
                 // A value that is listed twice is looked up once.
                 let mut unique: Vec<PlanExpr> = Vec::with_capacity(list.len());
                 for value in list {
@@ -275,28 +290,32 @@ impl Planner<'_> {
     }
 
     fn is_outer(&self, id: ColumnId) -> bool {
-        self.outer_scopes.iter().any(|frame| frame.columns.contains(&id))
+        self.outer_scopes.iter().any(|scope| scope.columns.contains(&id))
     }
 
     pub(super) fn estimate_filtered_rows(&self, rows: u64, condition: &PlanExpr) -> u64 {
-    // Without statistics, the divisors follow System R (Selinger et al., 1979).
+        // Without statistics, the divisors follow System R (Selinger et al., 1979).
         let remaining = match condition {
             Expr::Literal(_) => rows,
             Expr::Compare(Comparison::Equal, operands) => {
                 let column =
                     |expr: &PlanExpr| if let Expr::Column(id) = expr { Some(*id) } else { None };
                 let id = column(&operands.0).or(column(&operands.1));
-                id.map_or(rows / DEFAULT_ROWS_PER_VALUE, |id| rows / self.estimate_distinct(id, rows))
+                id.map_or(rows / DEFAULT_ROWS_PER_VALUE, |id| {
+                    rows / self.estimate_distinct(id, rows)
+                })
             }
-            Expr::Compare(Comparison::NotEqual, _) | Expr::IsNull(_, true) => rows,
+            Expr::Compare(Comparison::NotEqual, _) | Expr::IsNull { negated: true, .. } => rows,
             Expr::Compare(..) => rows / INEQUALITY_REDUCTION,
-            Expr::Between(_, false) | Expr::Like(..) => rows / 4,
-            Expr::In(_, list, false) => (rows / DEFAULT_ROWS_PER_VALUE).saturating_mul(list.len() as u64).min(rows),
-            Expr::IsNull(..) => rows / DEFAULT_ROWS_PER_VALUE,
-            Expr::And(parts) => {
-                parts.iter().fold(rows, |rows, it| self.estimate_filtered_rows(rows, it))
+            Expr::Between { negated: false, .. } | Expr::Like(..) => rows / 4,
+            Expr::In { list, negated: false, .. } => {
+                (rows / DEFAULT_ROWS_PER_VALUE).saturating_mul(list.len() as u64).min(rows)
             }
-            Expr::Or(parts) => parts
+            Expr::IsNull { .. } => rows / DEFAULT_ROWS_PER_VALUE,
+            Expr::And(terms) => {
+                terms.iter().fold(rows, |rows, it| self.estimate_filtered_rows(rows, it))
+            }
+            Expr::Or(terms) => terms
                 .iter()
                 .map(|it| self.estimate_filtered_rows(rows, it))
                 .fold(0_u64, u64::saturating_add)
@@ -309,11 +328,21 @@ impl Planner<'_> {
     pub(super) fn estimate_distinct(&self, id: ColumnId, rows: u64) -> u64 {
         let source = self.column_info.get(id as usize).and_then(|it| it.source.as_ref());
         let Some((table, column, _)) = source else { return rows.max(1) };
-        let copies =
-            if table.sharding.rule == ShardingRule::Reference { self.shards as u64 } else { 1 };
-        let total: u64 = self.sizes.get(&table.name).map_or(0, |it| it.iter().sum()) / copies;
-        let seen = self.statistics.get(&table.name).and_then(|it| it.distinct_count(*column));
-        if table.is_unique(*column) { total } else { seen.unwrap_or(total / DEFAULT_ROWS_PER_VALUE).min(total) }.max(1)
+        let copies = if table.sharding.rule == ShardingRule::Reference {
+            self.shard_count as u64
+        } else {
+            1
+        };
+        let total_rows: u64 =
+            self.row_counts.get(&table.name).map_or(0, |it| it.iter().sum()) / copies;
+        let analyzed_count =
+            self.statistics.get(&table.name).and_then(|it| it.distinct_count(*column));
+        if table.is_unique(*column) {
+            total_rows
+        } else {
+            analyzed_count.unwrap_or(total_rows / DEFAULT_ROWS_PER_VALUE).min(total_rows)
+        }
+        .max(1)
     }
 
     pub(super) fn required_columns<'e>(

@@ -21,23 +21,27 @@ pub(super) struct SemiJoin<'e> {
 
 impl<'e> SemiJoin<'e> {
     pub(super) fn from_predicate(condition: &'e PlanExpr, outer: &Fragment) -> Option<Self> {
-        let (test, is_anti) =
-            if let Expr::Not(it) = condition { (&**it, true) } else { (condition, false) };
-        let Expr::Exists(query) = test else { return None };
+        let (exists, is_anti) = if let Expr::Not(operand) = condition {
+            (&**operand, true)
+        } else {
+            (condition, false)
+        };
+        let Expr::Exists(query) = exists else { return None };
         let query = if let LogicalOp::Project(input, _) = &query.operation { input } else { query };
         let LogicalOp::Filter(input, terms) = &query.operation else { return None };
-        let (mut on, mut columns, mut rest) = (Vec::new(), Vec::new(), Vec::new());
+        let (mut on, mut columns, mut uncorrelated) = (Vec::new(), Vec::new(), Vec::new());
         for term in terms {
             if !ColumnSet::from_expr(term).contains_any(&outer.columns) {
-                rest.push(term.clone());
+                uncorrelated.push(term.clone());
                 continue;
             }
             let Expr::Compare(Comparison::Equal, operands) = term else { return None };
-            let (Expr::Column(one), Expr::Column(other)) = &**operands else { return None };
-            columns.push(*input.columns.iter().find(|id| *id == one || *id == other)?);
+            let (Expr::Column(lhs), Expr::Column(rhs)) = &**operands else { return None };
+            columns.push(*input.columns.iter().find(|id| *id == lhs || *id == rhs)?);
             on.push(term);
         }
-        let keys = LogicalPlan { operation: LogicalOp::Filter(input.clone(), rest), columns };
+        let keys =
+            LogicalPlan { operation: LogicalOp::Filter(input.clone(), uncorrelated), columns };
         let is_decorrelated =
             !on.is_empty() && !ColumnSet::from_plan(&keys).contains_any(&outer.columns);
         is_decorrelated.then_some(Self { keys, on, is_anti })
@@ -45,31 +49,36 @@ impl<'e> SemiJoin<'e> {
 }
 
 impl Planner<'_> {
-    pub(super) fn semi(
+    pub(super) fn plan_semi_join(
         &mut self,
         left: Fragment,
-        semi: &SemiJoin<'_>,
+        semi_join: &SemiJoin<'_>,
         required: &ColumnSet,
     ) -> SqlResult<Fragment> {
-        let (max_rows, keys) = (left.rows, self.plan_distinct(&semi.keys)?);
-        let (join_type, text) = match semi.is_anti {
+        let (max_rows, keys) = (left.estimated_rows, self.plan_distinct(&semi_join.keys)?);
+        let (join_type, label) = match semi_join.is_anti {
             true => (JoinType::Left, "Anti Join"),
             false => (JoinType::Inner, "Semi Join"),
         };
-        let mut fragment = self.plan_join(left, keys, &semi.on, join_type, required, u64::MAX)?;
-        if semi.is_anti {
-            let is_unmatched = Expr::IsNull(Expr::Column(semi.keys.columns[0]).into(), false);
-            let predicate = self.compile_for(&is_unmatched, &mut fragment)?;
-            fragment.step = PhysicalPlan::Filter(fragment.step.into(), vec![predicate]);
+        let mut fragment =
+            self.plan_join(left, keys, &semi_join.on, join_type, required, u64::MAX)?;
+        if semi_join.is_anti {
+            let is_unmatched = Expr::IsNull {
+                operand: Expr::Column(semi_join.keys.columns[0]).into(),
+                negated: false,
+            };
+            let predicate = self.compile_for_fragment(&is_unmatched, &mut fragment)?;
+            fragment.physical_plan =
+                PhysicalPlan::Filter(fragment.physical_plan.into(), vec![predicate]);
         }
-        let is_left_column = |id| !semi.keys.columns.contains(&id);
+        let is_left_column = |id| !semi_join.keys.columns.contains(&id);
         if let Location::Shards(_, Some(partitioning)) = &mut fragment.location {
             partitioning.retain_columns(&is_left_column);
         }
         let mut left_columns = fragment.columns.clone();
         left_columns.retain(|id| is_left_column(*id));
-        fragment.rows = fragment.rows.min(max_rows);
-        fragment.explain = self.explain_node(|| text.into(), vec![fragment.explain]);
+        fragment.estimated_rows = fragment.estimated_rows.min(max_rows);
+        fragment.explain = self.explain_node(|| label.into(), vec![fragment.explain]);
         Ok(Self::project_columns(fragment, &left_columns))
     }
 }

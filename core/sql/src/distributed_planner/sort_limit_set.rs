@@ -37,7 +37,10 @@ impl Planner<'_> {
         let mut sort_columns = Vec::with_capacity(keys.len());
         for key in keys {
             let Some(pos) = fragment.columns.iter().position(|it| *it == key.column) else {
-                return Err(SqlError::new(SqlState::InternalError, "ORDER BY column not found in subplan output"));
+                return Err(SqlError::new(
+                    SqlState::InternalError,
+                    "ORDER BY column not found in subplan output",
+                ));
             };
             sort_columns.push(SortColumn {
                 pos,
@@ -45,34 +48,39 @@ impl Planner<'_> {
                 nulls_first: key.nulls_first,
             });
         }
-        let text = || {
+        let label = || {
             let name = |key: &SortKey| {
                 let info = self.column_info.get(key.column as usize);
                 let name = info.map_or("?", |it| it.name.as_str());
                 if key.descending { format!("{name} DESC") } else { name.into() }
             };
             let keys: Vec<String> = keys.iter().map(name).collect();
-            let first = limit.map_or_else(String::new, |limit| format!("Top-{limit} "));
-            format!("{first}Sort by {}", keys.join(", "))
+            let top_n = limit.map_or_else(String::new, |limit| format!("Top-{limit} "));
+            format!("{top_n}Sort by {}", keys.join(", "))
         };
-        let explain = self.explain_node(text, vec![fragment.explain]);
+        let explain = self.explain_node(label, vec![fragment.explain]);
         let count = limit.map(|it| usize::try_from(it).unwrap_or(usize::MAX));
-        let step = PhysicalPlan::Sort(fragment.step.into(), sort_columns, count);
-        let rows = limit.map_or(fragment.rows, |limit| limit.min(fragment.rows));
-        Ok(Fragment { step, explain, rows, ..fragment })
+        let physical_plan = PhysicalPlan::Sort {
+            input: fragment.physical_plan.into(),
+            keys: sort_columns,
+            limit: count,
+        };
+        let estimated_rows =
+            limit.map_or(fragment.estimated_rows, |limit| limit.min(fragment.estimated_rows));
+        Ok(Fragment { physical_plan, explain, estimated_rows, ..fragment })
     }
 
     pub(super) fn plan_limit(
         &mut self,
         input: &LogicalPlan,
-        skip: u64,
+        offset: u64,
         count: Option<u64>,
         needed: &ColumnSet,
     ) -> SqlResult<Fragment> {
         // No shard contributes more than offset plus count rows.
-        let fetch = count.map(|it| it.saturating_add(skip));
-        let capped = fetch.and_then(|fetch| push_limit_into_cte(input, fetch));
-        let input = capped.as_ref().unwrap_or(input);
+        let fetch = count.map(|it| it.saturating_add(offset));
+        let limited_cte = fetch.and_then(|fetch| push_limit_into_cte(input, fetch));
+        let input = limited_cte.as_ref().unwrap_or(input);
         let mut fragment = if let LogicalOp::Sort(inner, keys) = &input.operation {
             let mut required = needed.clone();
             keys.iter().for_each(|key| required.insert(key.column));
@@ -88,23 +96,30 @@ impl Planner<'_> {
             let mut fragment = self.plan_node(input, needed)?;
             if !fragment.is_single_node() {
                 if let Some(fetch) = fetch {
-                    fragment.step = PhysicalPlan::Limit(fragment.step.into(), 0, Some(fetch));
-                    let shards = self.shards as u64;
-                    fragment.rows = fragment.rows.min(fetch.saturating_mul(shards));
-                    let text = || format!("Limit {fetch} per shard");
-                    fragment.explain = self.explain_node(text, vec![fragment.explain]);
+                    fragment.physical_plan = PhysicalPlan::Limit {
+                        input: fragment.physical_plan.into(),
+                        offset: 0,
+                        count: Some(fetch),
+                    };
+                    let shards = self.shard_count as u64;
+                    fragment.estimated_rows =
+                        fragment.estimated_rows.min(fetch.saturating_mul(shards));
+                    let label = || format!("Limit {fetch} per shard");
+                    fragment.explain = self.explain_node(label, vec![fragment.explain]);
                 }
                 fragment = self.gather(fragment, needed);
             }
             fragment
         };
-        fragment.step = PhysicalPlan::Limit(fragment.step.into(), skip, count);
-        fragment.rows = fragment.rows.saturating_sub(skip).min(count.unwrap_or(u64::MAX));
-        let text = || match count {
-            Some(count) => format!("Limit {count} Offset {skip}"),
-            None => format!("Offset {skip}"),
+        fragment.physical_plan =
+            PhysicalPlan::Limit { input: fragment.physical_plan.into(), offset, count };
+        fragment.estimated_rows =
+            fragment.estimated_rows.saturating_sub(offset).min(count.unwrap_or(u64::MAX));
+        let label = || match count {
+            Some(count) => format!("Limit {count} Offset {offset}"),
+            None => format!("Offset {offset}"),
         };
-        fragment.explain = self.explain_node(text, vec![fragment.explain]);
+        fragment.explain = self.explain_node(label, vec![fragment.explain]);
         Ok(fragment)
     }
 
@@ -113,9 +128,9 @@ impl Planner<'_> {
         let fragment = self.plan_node(input, &needed)?;
         let fragment = Self::project_columns(fragment, &input.columns);
         let is_colocated = fragment.is_partitioned_by(&|id| fragment.columns.contains(&id));
-        let is_done = fragment.is_single_node() || is_colocated;
+        let needs_one_pass = fragment.is_single_node() || is_colocated;
         let fragment = self.add_distinct(fragment);
-        Ok(if is_done {
+        Ok(if needs_one_pass {
             fragment
         } else {
             let fragment = self.gather(fragment, &needed);
@@ -125,7 +140,11 @@ impl Planner<'_> {
 
     pub(super) fn add_distinct(&self, fragment: Fragment) -> Fragment {
         let explain = self.explain_node(|| "Unique".into(), vec![fragment.explain]);
-        Fragment { step: PhysicalPlan::Distinct(fragment.step.into()), explain, ..fragment }
+        Fragment {
+            physical_plan: PhysicalPlan::Distinct(fragment.physical_plan.into()),
+            explain,
+            ..fragment
+        }
     }
 
     pub(super) fn plan_set_operation(
@@ -151,18 +170,19 @@ impl Planner<'_> {
         if location == Location::Gateway {
             fragments = fragments
                 .into_iter()
-                .map(|part| {
-                    let needed = ColumnSet::from_columns(&part.columns);
-                    self.gather(part, &needed)
+                .map(|fragment| {
+                    let needed = ColumnSet::from_columns(&fragment.columns);
+                    self.gather(fragment, &needed)
                 })
                 .collect();
         }
         let columns: Vec<ColumnId> = plan.columns.clone();
-        let rows = fragments.iter().map(|it| it.rows).fold(0, u64::saturating_add);
+        let estimated_rows =
+            fragments.iter().map(|it| it.estimated_rows).fold(0, u64::saturating_add);
         let exchanges =
             fragments.iter_mut().flat_map(|it| core::mem::take(&mut it.exchanges)).collect();
         let children = fragments.iter_mut().map(|it| core::mem::take(&mut it.explain)).collect();
-        let text = || {
+        let label = || {
             let kind = match operator.kind {
                 SetKind::Union => "Union",
                 SetKind::Except => "Except",
@@ -170,9 +190,11 @@ impl Planner<'_> {
             };
             if operator.all { format!("{kind} All") } else { kind.into() }
         };
-        let explain = self.explain_node(text, children);
-        let step = PhysicalPlan::Set(operator, fragments.into_iter().map(|it| it.step).collect());
-        let fragment = Fragment { step, columns, location, rows, exchanges, explain };
+        let explain = self.explain_node(label, children);
+        let physical_plan =
+            PhysicalPlan::Set(operator, fragments.into_iter().map(|it| it.physical_plan).collect());
+        let fragment =
+            Fragment { physical_plan, columns, location, estimated_rows, exchanges, explain };
         if fragment.is_single_node() || operator.all {
             return Ok(fragment);
         }
@@ -184,10 +206,10 @@ impl Planner<'_> {
 
 fn common_single_node(fragments: &[Fragment]) -> Option<Location> {
     let mut location = Location::Anywhere;
-    for part in fragments {
-        location = match (location, &part.location) {
+    for fragment in fragments {
+        location = match (location, &fragment.location) {
             (location, Location::Anywhere) => location,
-            (Location::Anywhere, other) if part.is_single_node() => other.clone(),
+            (Location::Anywhere, other) if fragment.is_single_node() => other.clone(),
             (Location::Gateway, Location::Gateway) => Location::Gateway,
             (Location::Replicated, Location::Replicated) => Location::Replicated,
             (Location::Replicated, Location::Shards(shards, _)) if shards.len() == 1 => {
@@ -196,22 +218,22 @@ fn common_single_node(fragments: &[Fragment]) -> Option<Location> {
             (Location::Shards(shards, _), Location::Replicated) if shards.len() == 1 => {
                 Location::Shards(shards, None)
             }
-            (Location::Shards(one, _), Location::Shards(other, _))
-                if one == *other && one.len() == 1 =>
+            (Location::Shards(shards, _), Location::Shards(other, _))
+                if shards == *other && shards.len() == 1 =>
             {
-                Location::Shards(one, None)
+                Location::Shards(shards, None)
             }
             _ => return None,
         };
     }
-    if let Location::Shards(_, by) = &mut location {
-        *by = None;
+    if let Location::Shards(_, partitioning) = &mut location {
+        *partitioning = None;
     }
     Some(location)
 }
 
 fn common_shards(fragments: &[Fragment]) -> Option<Vec<usize>> {
-    let shards = |part: &Fragment| match &part.location {
+    let shards = |fragment: &Fragment| match &fragment.location {
         Location::Shards(shards, _) => Some(shards.clone()),
         _ => None,
     };

@@ -20,7 +20,7 @@ impl Planner<'_> {
         let required = Self::required_columns(needed, calls.iter().flat_map(WindowCall::exprs));
         let mut fragment = self.plan_node(input, &required)?;
         let is_colocated = calls.iter().all(|call| {
-            fragment.is_partitioned_by(&|id| call.partition.contains(&Expr::Column(id)))
+            fragment.is_partitioned_by(&|id| call.partition_by.contains(&Expr::Column(id)))
         });
         let is_evaluable =
             calls.iter().flat_map(WindowCall::exprs).all(|it| self.can_evaluate_at(it, &fragment));
@@ -31,18 +31,23 @@ impl Planner<'_> {
         for call in calls {
             let mut args = Vec::with_capacity(call.args.len());
             for expr in &call.args {
-                args.push(self.compile_for(expr, &mut fragment)?);
+                args.push(self.compile_for_fragment(expr, &mut fragment)?);
             }
-            let mut partition = Vec::with_capacity(call.partition.len());
-            for expr in &call.partition {
-                partition.push(self.compile_for(expr, &mut fragment)?);
+            let mut partition_by = Vec::with_capacity(call.partition_by.len());
+            for expr in &call.partition_by {
+                partition_by.push(self.compile_for_fragment(expr, &mut fragment)?);
             }
-            let mut order = Vec::with_capacity(call.order.len());
-            for (expr, descending, nulls_first) in &call.order {
-                order.push((self.compile_for(expr, &mut fragment)?, *descending, *nulls_first));
+            let mut order_by = Vec::with_capacity(call.order_by.len());
+            for (expr, descending, nulls_first) in &call.order_by {
+                order_by.push((
+                    self.compile_for_fragment(expr, &mut fragment)?,
+                    *descending,
+                    *nulls_first,
+                ));
             }
             let filter = call.filter.as_ref();
-            let filter = filter.map(|it| self.compile_for(it, &mut fragment)).transpose()?;
+            let filter =
+                filter.map(|it| self.compile_for_fragment(it, &mut fragment)).transpose()?;
             let aggregate = call.aggregate.map(|(function, distinct)| PhysicalAggregate {
                 function,
                 argument: args.first().cloned(),
@@ -53,18 +58,19 @@ impl Planner<'_> {
             windows.push(PhysicalWindow {
                 function: call.function,
                 args,
-                call: aggregate,
-                partition,
-                order,
+                aggregate: aggregate,
+                partition_by,
+                order_by,
                 frame: call.frame.clone(),
             });
         }
-        let added = plan.columns.len() - input.columns.len();
-        fragment.columns.extend(&plan.columns[plan.columns.len() - added..]);
-        let where_ = if is_colocated { " (pushed down: partitioned by the shard key)" } else { "" };
+        let added_columns = plan.columns.len() - input.columns.len();
+        fragment.columns.extend(&plan.columns[plan.columns.len() - added_columns..]);
+        let pushdown_note =
+            if is_colocated { " (pushed down: partitioned by the shard key)" } else { "" };
         let child = core::mem::take(&mut fragment.explain);
-        fragment.explain = self.explain_node(|| format!("WindowAgg{where_}"), vec![child]);
-        fragment.step = PhysicalPlan::Window(fragment.step.into(), windows);
+        fragment.explain = self.explain_node(|| format!("WindowAgg{pushdown_note}"), vec![child]);
+        fragment.physical_plan = PhysicalPlan::Window(fragment.physical_plan.into(), windows);
         Ok(fragment)
     }
 }

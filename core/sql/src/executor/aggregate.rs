@@ -59,9 +59,19 @@ pub struct PhysicalAggregate {
 pub(super) enum Accumulator {
     Count(i64),
     /// Integers are summed exactly, apart from doubles; `float_sum` is `None` until the first double.
-    Sum(i64, i128, Option<f64>),
-    DecimalSum(i64, Decimal),
-    IntervalSum(i64, Interval),
+    Sum {
+        count: i64,
+        int_sum: i128,
+        float_sum: Option<f64>,
+    },
+    DecimalSum {
+        count: i64,
+        total: Decimal,
+    },
+    IntervalSum {
+        count: i64,
+        total: Interval,
+    },
     /// The minimum, maximum or first value so far.
     Selected(Option<Value>),
     Text(Option<String>),
@@ -76,24 +86,24 @@ pub(super) struct GroupStates {
     /// One accumulator per group and call, group-major.
     pub(super) states: Vec<Accumulator>,
     /// Per call, the (group, value) pairs seen by DISTINCT.
-    pub(super) seen: Vec<KeyInterner>,
+    pub(super) distinct_values: Vec<KeyInterner>,
 }
 
 impl GroupStates {
-    pub(super) fn new(group: &HashAggregate) -> Self {
-        let seen = group.calls.iter().map(|_| KeyInterner::default()).collect();
-        let mut groups = Self { keys: Vec::new(), count: 0, states: Vec::new(), seen };
-        if group.keys.is_empty() {
-            groups.add_groups(group, 1);
+    pub(super) fn new(aggregate: &HashAggregate) -> Self {
+        let distinct_values = aggregate.calls.iter().map(|_| KeyInterner::default()).collect();
+        let mut groups = Self { keys: Vec::new(), count: 0, states: Vec::new(), distinct_values };
+        if aggregate.keys.is_empty() {
+            groups.add_groups(aggregate, 1);
         }
         groups
     }
 
-    fn add_groups(&mut self, group: &HashAggregate, more: usize) {
-        self.count += more;
-        self.states.reserve(more * group.calls.len());
-        for _ in 0..more {
-            for call in &group.calls {
+    fn add_groups(&mut self, aggregate: &HashAggregate, additional: usize) {
+        self.count += additional;
+        self.states.reserve(additional * aggregate.calls.len());
+        for _ in 0..additional {
+            for call in &aggregate.calls {
                 self.states.push(Accumulator::new(call.function));
             }
         }
@@ -103,72 +113,77 @@ impl GroupStates {
     pub(super) fn grow(
         &mut self,
         executor: &Executor<'_>,
-        group: &HashAggregate,
-        more: usize,
+        aggregate: &HashAggregate,
+        additional: usize,
     ) -> SqlResult<()> {
-        let sketches = group.calls.iter().filter(|it| it.function == Aggregate::ApproxDistinct);
+        let sketches = aggregate.calls.iter().filter(|it| it.function == Aggregate::ApproxDistinct);
         executor.charge_memory(
-            more * (group.keys.len()
-                + group.calls.len()
-                + sketches.count() * sketch::MEMORY_CHARGE),
+            additional
+                * (aggregate.keys.len()
+                    + aggregate.calls.len()
+                    + sketches.count() * sketch::MEMORY_CHARGE),
         )?;
-        self.add_groups(group, more);
+        self.add_groups(aggregate, additional);
         Ok(())
     }
 }
 
 impl Executor<'_> {
-    pub(super) fn group(
+    pub(super) fn execute_aggregate(
         &self,
-        group: &HashAggregate,
-        visit: &mut RowSink<'_>,
+        aggregate: &HashAggregate,
+        sink: &mut RowSink<'_>,
     ) -> SqlResult<RowFlow> {
-        let (groups, mut row) = (self.build_groups(group)?, Vec::new());
+        let (groups, mut row) = (self.build_groups(aggregate)?, Vec::new());
         for group_id in 0..groups.count {
             row.clear();
-            self.write_group(group, &groups, group_id, &mut row)?;
-            if visit(RowRef::transient(&row))? == RowFlow::Stop {
+            self.write_group(aggregate, &groups, group_id, &mut row)?;
+            if sink(RowRef::transient(&row))? == RowFlow::Stop {
                 return Ok(RowFlow::Stop);
             }
         }
         Ok(RowFlow::Continue)
     }
 
-    pub fn aggregate_to_block(&self, group: &HashAggregate) -> SqlResult<RowBlock> {
-        let groups = self.build_groups(group)?;
-        let width =
-            group.calls.iter().fold(group.keys.len(), |sum, it| sum + it.function.state_width());
+    pub fn aggregate_to_block(&self, aggregate: &HashAggregate) -> SqlResult<RowBlock> {
+        let groups = self.build_groups(aggregate)?;
+        let width = aggregate
+            .calls
+            .iter()
+            .fold(aggregate.keys.len(), |sum, it| sum + it.function.state_width());
         self.charge_memory(groups.count * width)?;
         let mut values = Vec::with_capacity(groups.count * width);
         for group_id in 0..groups.count {
-            self.write_group(group, &groups, group_id, &mut values)?;
+            self.write_group(aggregate, &groups, group_id, &mut values)?;
         }
         Ok(RowBlock { len: groups.count, width, values })
     }
 
-    fn build_groups(&self, group: &HashAggregate) -> SqlResult<GroupStates> {
-        self.check_cross_join(&group.input)?;
-        let mut groups = GroupStates::new(group);
-        if self.can_vectorize_aggregate(group)
-            && self.try_vectorized(&mut || self.aggregate_batches(group, &mut groups))
+    fn build_groups(&self, aggregate: &HashAggregate) -> SqlResult<GroupStates> {
+        self.check_cross_join(&aggregate.input)?;
+        let mut groups = GroupStates::new(aggregate);
+        if self.can_vectorize_aggregate(aggregate)
+            && self.try_vectorized(&mut || self.aggregate_batches(aggregate, &mut groups))
         {
             return Ok(groups);
         }
-        self.aggregate_rows(group)
+        self.aggregate_rows(aggregate)
     }
 
     fn write_group(
         &self,
-        group: &HashAggregate,
+        aggregate: &HashAggregate,
         groups: &GroupStates,
         group_id: usize,
         row: &mut Vec<Value>,
     ) -> SqlResult<()> {
-        for value in &groups.keys[group_id * group.keys.len()..][..group.keys.len()] {
+        for value in &groups.keys[group_id * aggregate.keys.len()..][..aggregate.keys.len()] {
             row.push(value.clone());
         }
-        for (call, state) in group.calls.iter().zip(&groups.states[group_id * group.calls.len()..]) {
-            if group.mode.is_partial() {
+        for (call, state) in
+            aggregate.calls.iter().zip(&groups.states[group_id * aggregate.calls.len()..])
+        {
+            if aggregate.mode.is_partial() {
                 state.write_partial(call.function, row);
             } else {
                 row.push(state.result(call.function, self.dialect)?);
@@ -177,30 +192,32 @@ impl Executor<'_> {
         Ok(())
     }
 
-    fn aggregate_rows(&self, group: &HashAggregate) -> SqlResult<GroupStates> {
-        let (mut groups, mut keys) = (GroupStates::new(group), KeyInterner::default());
-        let mut key = Vec::with_capacity(group.keys.len());
-        self.execute(&group.input, &mut |row| {
-            let mut first = 0;
-            if !group.keys.is_empty() {
-                let (group_id, is_new) = if group.mode == AggregateMode::Final {
-                    keys.intern(row.values.get(..group.keys.len()).ok_or_else(truncated_partial)?)
+    fn aggregate_rows(&self, aggregate: &HashAggregate) -> SqlResult<GroupStates> {
+        let (mut groups, mut keys) = (GroupStates::new(aggregate), KeyInterner::default());
+        let mut key = Vec::with_capacity(aggregate.keys.len());
+        self.execute(&aggregate.input, &mut |row| {
+            let mut state_offset = 0;
+            if !aggregate.keys.is_empty() {
+                let (group_id, is_new) = if aggregate.mode == AggregateMode::Final {
+                    keys.intern(
+                        row.values.get(..aggregate.keys.len()).ok_or_else(truncated_state_error)?,
+                    )
                 } else {
                     key.clear();
-                    for expr in &group.keys {
+                    for expr in &aggregate.keys {
                         key.push(self.evaluate(expr, row.values)?);
                     }
                     keys.intern(&key)
                 };
                 if is_new {
-                    groups.grow(self, group, 1)?;
+                    groups.grow(self, aggregate, 1)?;
                 }
-                first = group_id * group.calls.len();
+                state_offset = group_id * aggregate.calls.len();
             }
-            let states = &mut groups.states[first..];
-            if group.mode == AggregateMode::Final {
-                let mut pos = group.keys.len();
-                for (call, state) in group.calls.iter().zip(states) {
+            let states = &mut groups.states[state_offset..];
+            if aggregate.mode == AggregateMode::Final {
+                let mut pos = aggregate.keys.len();
+                for (call, state) in aggregate.calls.iter().zip(states) {
                     let width = call.function.state_width();
                     state.merge(
                         call.function,
@@ -210,8 +227,10 @@ impl Executor<'_> {
                 }
                 return Ok(RowFlow::Continue);
             }
-            for ((call, state), seen) in group.calls.iter().zip(states).zip(&mut groups.seen) {
-                self.accumulate(call, row.values, first, state, seen)?;
+            for ((call, state), distinct_values) in
+                aggregate.calls.iter().zip(states).zip(&mut groups.distinct_values)
+            {
+                self.accumulate(call, row.values, state_offset, state, distinct_values)?;
             }
             Ok(RowFlow::Continue)
         })?;
@@ -223,9 +242,9 @@ impl Executor<'_> {
         &self,
         call: &PhysicalAggregate,
         row: &[Value],
-        group: usize,
+        group_id: usize,
         state: &mut Accumulator,
-        seen: &mut KeyInterner,
+        distinct_values: &mut KeyInterner,
     ) -> SqlResult<()> {
         if let Some(filter) = &call.filter
             && self.evaluate_predicate(filter, row)? != Some(true)
@@ -242,7 +261,9 @@ impl Executor<'_> {
         if value.is_null() && call.function != Aggregate::First {
             return Ok(());
         }
-        if call.distinct && !seen.intern(&[Value::Integer(group as i64), value.clone()]).1 {
+        if call.distinct
+            && !distinct_values.intern(&[Value::Integer(group_id as i64), value.clone()]).1
+        {
             return Ok(());
         }
         if let Accumulator::Text(text) = state {
@@ -283,7 +304,7 @@ impl Executor<'_> {
                 *count -= 1;
                 true
             }
-            (Accumulator::Sum(count, int_sum, None), Value::Integer(number)) => {
+            (Accumulator::Sum { count, int_sum, float_sum: None }, Value::Integer(number)) => {
                 *count -= 1;
                 *int_sum -= i128::from(number);
                 true
@@ -298,7 +319,7 @@ impl Accumulator {
         match function {
             Aggregate::Count => Self::Count(0),
             Aggregate::Sum | Aggregate::BigIntSum | Aggregate::Total | Aggregate::Avg => {
-                Self::Sum(0, 0, None)
+                Self::Sum { count: 0, int_sum: 0, float_sum: None }
             }
             Aggregate::StringAgg => Self::Text(None),
             Aggregate::ApproxDistinct => Self::Sketch(Sketch::new().into()),
@@ -313,12 +334,14 @@ impl Accumulator {
         value: Value,
         dialect: Dialect,
     ) -> SqlResult<()> {
-        if let Self::Sum(count, int_sum, None) = self {
+        if let Self::Sum { count, int_sum, float_sum: None } = self {
             match &value {
                 Value::Interval(_) if *count == 0 => {
-                    *self = Self::IntervalSum(0, Interval::default());
+                    *self = Self::IntervalSum { count: 0, total: Interval::default() };
                 }
-                Value::Numeric(_) => *self = Self::DecimalSum(*count, Decimal::new(*int_sum, 0)?),
+                Value::Numeric(_) => {
+                    *self = Self::DecimalSum { count: *count, total: Decimal::new(*int_sum, 0)? }
+                }
                 _ => {}
             }
         }
@@ -326,20 +349,20 @@ impl Accumulator {
             Self::Count(count) => *count += 1,
             Self::Sketch(sketch) => sketch.add(&value),
             Self::Moments(moments) => moments.add(value)?,
-            Self::DecimalSum(count, total) => {
+            Self::DecimalSum { count, total } => {
                 let exact = cast(&value, Type::Decimal(None), dialect)?;
                 let Value::Numeric(number) = exact else { return Ok(()) };
                 *count += 1;
                 *total = total.try_add(&number)?;
             }
-            Self::IntervalSum(count, total) => {
+            Self::IntervalSum { count, total } => {
                 let Value::Interval(interval) = value else { return Ok(()) };
                 *count += 1;
-                *total = total
-                    .checked_add(interval)
-                    .ok_or_else(|| SqlError::new(SqlState::DatetimeFieldOverflow, "interval out of range"))?;
+                *total = total.checked_add(interval).ok_or_else(|| {
+                    SqlError::new(SqlState::DatetimeFieldOverflow, "interval out of range")
+                })?;
             }
-            Self::Sum(count, int_sum, real) => {
+            Self::Sum { count, int_sum, float_sum } => {
                 let number = match value {
                     Value::Text(_) | Value::Boolean(_) if !dialect.is_sqlite() => {
                         let message = format!(
@@ -354,7 +377,7 @@ impl Accumulator {
                 *count += 1;
                 match number {
                     Value::Integer(number) => *int_sum += i128::from(number),
-                    Value::Real(number) => *real = Some(real.unwrap_or(0.0) + number),
+                    Value::Real(number) => *float_sum = Some(float_sum.unwrap_or(0.0) + number),
                     _ => {}
                 }
             }
@@ -377,25 +400,25 @@ impl Accumulator {
     fn write_partial(&self, function: Aggregate, row: &mut Vec<Value>) {
         match self {
             Self::Count(count) => row.push(Value::Integer(*count)),
-            Self::Sum(count, int_sum, real) => {
+            Self::Sum { count, int_sum, float_sum } => {
                 if function.state_width() == 2 {
                     row.push(Value::Integer(*count));
                 }
-                row.push(match (real, i64::try_from(*int_sum)) {
+                row.push(match (float_sum, i64::try_from(*int_sum)) {
                     _ if *count == 0 => Value::Null,
-                    (Some(real), _) => Value::Real(real + *int_sum as f64),
+                    (Some(float_sum), _) => Value::Real(float_sum + *int_sum as f64),
                     (None, Ok(int_sum)) => Value::Integer(int_sum),
                     // Sums beyond 64 bits are sent as text.
                     (None, Err(_)) => Value::Text(int_sum.to_string().into()),
                 });
             }
-            Self::DecimalSum(count, total) => {
+            Self::DecimalSum { count, total } => {
                 if function.state_width() == 2 {
                     row.push(Value::Integer(*count));
                 }
                 row.push(Value::Numeric(total.clone()));
             }
-            Self::IntervalSum(count, total) => {
+            Self::IntervalSum { count, total } => {
                 if function.state_width() == 2 {
                     row.push(Value::Integer(*count));
                 }
@@ -408,33 +431,34 @@ impl Accumulator {
                 row.push(current.clone().unwrap_or(Value::Null));
             }
             Self::Text(_) => row.push(Value::Null),
-            Self::Sketch(sketch) => row.push(sketch.partial()),
-            Self::Moments(moments) => row.extend(moments.partial()),
+            Self::Sketch(sketch) => row.push(sketch.partial_state()),
+            Self::Moments(moments) => row.extend(moments.partial_state()),
         }
     }
 
     fn merge(&mut self, function: Aggregate, partial: &[Value]) -> SqlResult<()> {
-    // A two-column state is (count, value). In a one-column state, `first` is also `last`.
+        // A two-column state is (count, value). In a one-column state, `first` is also `last`.
         let (Some(first), Some(last)) = (partial.first(), partial.last()) else {
-            return Err(truncated_partial());
+            return Err(truncated_state_error());
         };
-        let is_sum = matches!(self, Self::Sum(..) | Self::IntervalSum(..) | Self::DecimalSum(..));
+        let is_sum =
+            matches!(self, Self::Sum { .. } | Self::IntervalSum { .. } | Self::DecimalSum { .. });
         if is_sum && matches!(last, Value::Interval(_) | Value::Numeric(_)) {
             self.add(function, last.clone(), Dialect::Postgres)?;
             if let (
-                Self::IntervalSum(count, _) | Self::DecimalSum(count, _),
+                Self::IntervalSum { count, .. } | Self::DecimalSum { count, .. },
                 Value::Integer(partial_count),
                 2,
             ) = (self, first, partial.len())
             {
-            // `add` has already counted one row.
+                // `add` has already counted one row.
                 *count += partial_count - 1;
             }
             return Ok(());
         }
         match self {
             // A shard without rows sends NULL.
-            Self::IntervalSum(..) | Self::DecimalSum(..) => {}
+            Self::IntervalSum { .. } | Self::DecimalSum { .. } => {}
             Self::Sketch(sketch) => sketch.merge(last),
             Self::Moments(moments) => moments.merge(partial)?,
             Self::Count(count) => {
@@ -442,7 +466,7 @@ impl Accumulator {
                     *count += partial_count;
                 }
             }
-            Self::Sum(count, int_sum, real) => {
+            Self::Sum { count, int_sum, float_sum } => {
                 if let (Value::Integer(partial_count), 2) = (first, partial.len()) {
                     *count += partial_count;
                 } else {
@@ -450,14 +474,14 @@ impl Accumulator {
                 }
                 match last {
                     Value::Integer(number) => *int_sum += i128::from(*number),
-                    Value::Real(number) => *real = Some(real.unwrap_or(0.0) + number),
+                    Value::Real(number) => *float_sum = Some(float_sum.unwrap_or(0.0) + number),
                     Value::Text(number) => *int_sum += number.parse::<i128>().unwrap_or(0),
                     _ => {}
                 }
             }
             Self::Selected(_) => {
-                let is_there = partial.len() == 2 && *first == Value::Integer(1);
-                if is_there || partial.len() == 1 && !last.is_null() {
+                let has_value = partial.len() == 2 && *first == Value::Integer(1);
+                if has_value || partial.len() == 1 && !last.is_null() {
                     return self.add(function, last.clone(), Dialect::Sqlite);
                 }
             }
@@ -471,35 +495,38 @@ impl Accumulator {
             Self::Count(count) => Value::Integer(*count),
             Self::Sketch(sketch) => sketch.result(),
             Self::Moments(moments) => match function {
-                Aggregate::Variance { sample, stddev: root } => moments.result(sample, root)?,
+                Aggregate::Variance { sample, stddev } => moments.result(sample, stddev)?,
                 _ => Value::Null,
             },
-            Self::Sum(count, int_sum, real) => {
-                let total = real.unwrap_or(0.0) + *int_sum as f64;
+            Self::Sum { count, int_sum, float_sum } => {
+                let total = float_sum.unwrap_or(0.0) + *int_sum as f64;
                 match function {
                     Aggregate::Total => Value::Real(total),
                     _ if *count == 0 => Value::Null,
-                    Aggregate::Avg if real.is_none() && !dialect.is_sqlite() => {
+                    Aggregate::Avg if float_sum.is_none() && !dialect.is_sqlite() => {
                         mean(&Decimal::new(*int_sum, 0)?, *count)?
                     }
                     Aggregate::BigIntSum => Value::Numeric(Decimal::new(*int_sum, 0)?),
                     Aggregate::Avg => Value::Real(total / *count as f64),
-                    _ if real.is_some() => Value::Real(total),
+                    _ if float_sum.is_some() => Value::Real(total),
                     _ => match i64::try_from(*int_sum) {
                         Ok(int_sum) => Value::Integer(int_sum),
                         Err(_) => {
-                            return Err(SqlError::new(SqlState::NumericValueOutOfRange, "bigint out of range"));
+                            return Err(SqlError::new(
+                                SqlState::NumericValueOutOfRange,
+                                "bigint out of range",
+                            ));
                         }
                     },
                 }
             }
-            Self::DecimalSum(count, total) if function == Aggregate::Avg => mean(total, *count)?,
-            Self::DecimalSum(_, total) => Value::Numeric(total.clone()),
-            Self::IntervalSum(count, total) if function == Aggregate::Avg => {
+            Self::DecimalSum { count, total } if function == Aggregate::Avg => mean(total, *count)?,
+            Self::DecimalSum { total, .. } => Value::Numeric(total.clone()),
+            Self::IntervalSum { count, total } if function == Aggregate::Avg => {
                 let mean = total.scaled(&|it| it / *count as f64);
                 mean.map_or(Value::Null, Value::Interval)
             }
-            Self::IntervalSum(_, total) => Value::Interval(*total),
+            Self::IntervalSum { total, .. } => Value::Interval(*total),
             Self::Selected(current) => current.clone().unwrap_or(Value::Null),
             Self::Text(text) => {
                 text.as_ref().map_or(Value::Null, |it| Value::Text(it.as_str().into()))
@@ -508,7 +535,7 @@ impl Accumulator {
     }
 }
 
-fn truncated_partial() -> SqlError {
+fn truncated_state_error() -> SqlError {
     SqlError::new(SqlState::InternalError, "partial aggregate state has too few columns")
 }
 

@@ -30,7 +30,7 @@ pub(super) struct ChunkSelection<'b> {
 /// Rows formed by concatenating one selection per joined input.
 #[derive(Clone, Debug)]
 pub(super) struct Batch<'b> {
-    pub(super) sides: Vec<ChunkSelection<'b>>,
+    pub(super) inputs: Vec<ChunkSelection<'b>>,
     pub(super) len: usize,
 }
 
@@ -68,54 +68,54 @@ impl<'b> Batch<'b> {
     pub(super) fn from_chunk(chunk: &'b Chunk) -> Self {
         let width = chunk.rows.first().map_or(0, |row| row.len());
         Self {
-            sides: vec![ChunkSelection { chunk, selection: None, width }],
+            inputs: vec![ChunkSelection { chunk, selection: None, width }],
             len: chunk.rows.len(),
         }
     }
 
     pub(super) fn width(&self) -> usize {
-        self.sides.iter().map(|input| input.width).sum()
+        self.inputs.iter().map(|input| input.width).sum()
     }
 
     /// Borrows a row, or assembles it in `scratch`. Only required columns are guaranteed to be set.
     pub(super) fn row<'r>(&'r self, pos: usize, scratch: &'r mut Vec<Value>) -> RowRef<'r> {
-        if let [side] = &self.sides[..]
-            && let Some(row) = side.chunk.rows.get(side.row_index(pos))
+        if let [input] = &self.inputs[..]
+            && let Some(row) = input.chunk.rows.get(input.row_index(pos))
         {
             return RowRef::shared(row);
         }
         scratch.clear();
-        for side in &self.sides {
-            scratch.extend((0..side.width).map(|column| side.value(column, pos)));
+        for input in &self.inputs {
+            scratch.extend((0..input.width).map(|column| input.value(column, pos)));
         }
         RowRef::transient(scratch)
     }
 
-    fn side(&self, mut pos: usize) -> Option<(&ChunkSelection<'b>, usize)> {
-        for side in &self.sides {
-            if pos < side.width {
-                return Some((side, pos));
+    fn locate_column(&self, mut pos: usize) -> Option<(&ChunkSelection<'b>, usize)> {
+        for input in &self.inputs {
+            if pos < input.width {
+                return Some((input, pos));
             }
-            pos -= side.width;
+            pos -= input.width;
         }
         None
     }
 
     pub(super) fn column(&self, pos: usize) -> ColumnVector<'_> {
-        let Some((side, pos)) = self.side(pos) else {
+        let Some((input, pos)) = self.locate_column(pos) else {
             return ColumnVector::from_values(vec![Value::Null; self.len]);
         };
-        match side.chunk.column(pos) {
-            Some(vector) => vector.select(side.selection.as_deref()),
+        match input.chunk.column(pos) {
+            Some(vector) => vector.select(input.selection.as_deref()),
             None => {
-                ColumnVector::from_values((0..self.len).map(|row| side.value(pos, row)).collect())
+                ColumnVector::from_values((0..self.len).map(|row| input.value(pos, row)).collect())
             }
         }
     }
 
     pub(super) fn primitives(&self, pos: usize) -> Option<PrimitiveVector<'_>> {
-        let (side, column) = self.side(pos)?;
-        if let Some(ColumnVector::Dictionary(..)) = side.chunk.column(column) {
+        let (input, column) = self.locate_column(pos)?;
+        if let Some(ColumnVector::Dictionary(..)) = input.chunk.column(column) {
             return None;
         }
         if let ColumnVector::Primitive(primitives) = self.column(pos) {
@@ -127,18 +127,18 @@ impl<'b> Batch<'b> {
 
     /// `selection` may repeat rows.
     pub(super) fn select(&self, selection: &[u32]) -> Self {
-        let sides = self.sides.iter().map(|side| {
-            let known = side.selection.as_deref();
-            let selection = gather(known.unwrap_or(selection), known.and(Some(selection)));
-            ChunkSelection { selection: Some(selection.into_owned()), ..*side }
+        let inputs = self.inputs.iter().map(|input| {
+            let existing = input.selection.as_deref();
+            let selection = gather(existing.unwrap_or(selection), existing.and(Some(selection)));
+            ChunkSelection { selection: Some(selection.into_owned()), ..*input }
         });
-        Self { sides: sides.collect(), len: selection.len() }
+        Self { inputs: inputs.collect(), len: selection.len() }
     }
 }
 
 pub(super) fn has_correlated_subquery(expr: &PhysicalExpr) -> bool {
-    let mut found = matches!(expr.subquery(), Some(SubPlan::Correlated(..)));
-    expr.for_each_child(&mut |part| found = found || has_correlated_subquery(part));
+    let mut found = matches!(expr.subquery(), Some(SubPlan::Correlated { .. }));
+    expr.for_each_child(&mut |child| found = found || has_correlated_subquery(child));
     found
 }
 
@@ -146,7 +146,7 @@ pub(super) fn has_correlated_subquery(expr: &PhysicalExpr) -> bool {
 pub(super) fn collect_columns(expr: &PhysicalExpr, columns: &mut Vec<usize>) {
     let referenced = match (expr, expr.subquery()) {
         (Expr::Column(ColumnSlot::Local(pos)), _) => core::slice::from_ref(pos),
-        (_, Some(SubPlan::Correlated(_, outer_columns))) => outer_columns,
+        (_, Some(SubPlan::Correlated { outer_columns, .. })) => outer_columns,
         _ => &[],
     };
     for pos in referenced {
@@ -154,18 +154,18 @@ pub(super) fn collect_columns(expr: &PhysicalExpr, columns: &mut Vec<usize>) {
             columns.push(*pos);
         }
     }
-    expr.for_each_child(&mut |part| collect_columns(part, columns));
+    expr.for_each_child(&mut |child| collect_columns(child, columns));
 }
 
-fn with_referenced(required: &[usize], exprs: &[PhysicalExpr]) -> Vec<usize> {
+fn with_referenced_columns(required: &[usize], exprs: &[PhysicalExpr]) -> Vec<usize> {
     let mut required = required.to_vec();
     exprs.iter().for_each(|it| collect_columns(it, &mut required));
     required
 }
 
-pub(super) fn aggregate_columns(group: &HashAggregate) -> Vec<usize> {
-    let mut required = with_referenced(&[], &group.keys);
-    for call in &group.calls {
+pub(super) fn aggregate_columns(aggregate: &HashAggregate) -> Vec<usize> {
+    let mut required = with_referenced_columns(&[], &aggregate.keys);
+    for call in &aggregate.calls {
         for expr in [&call.argument, &call.filter, &call.separator].into_iter().flatten() {
             collect_columns(expr, &mut required);
         }
@@ -174,18 +174,18 @@ pub(super) fn aggregate_columns(group: &HashAggregate) -> Vec<usize> {
 }
 
 /// Columns needed to build whole rows. Table chunks already store their rows.
-pub(super) fn materialized_columns(step: &PhysicalPlan) -> Vec<usize> {
-    match step {
+pub(super) fn materialized_columns(plan: &PhysicalPlan) -> Vec<usize> {
+    match plan {
         PhysicalPlan::Filter(input, _) => materialized_columns(input),
         PhysicalPlan::Join(join) => (0..join.left_width + join.right_width).collect(),
         _ => Vec::new(),
     }
 }
 
-pub(super) fn has_join(step: &PhysicalPlan) -> bool {
-    match step {
+pub(super) fn has_join(plan: &PhysicalPlan) -> bool {
+    match plan {
         PhysicalPlan::Filter(input, _) | PhysicalPlan::Project(input, _) => has_join(input),
-        step => matches!(step, PhysicalPlan::Join(_)),
+        plan => matches!(plan, PhysicalPlan::Join(_)),
     }
 }
 
@@ -195,57 +195,57 @@ type ScanVisitor<'t> = dyn FnMut(&String, &[usize]) + 't;
 /// `required` lists the columns that the parent operator reads in batches; it is `None` if the
 /// parent consumes one row at a time.
 pub fn visit_scanned_columns(
-    step: &PhysicalPlan,
+    plan: &PhysicalPlan,
     required: Option<&[usize]>,
     visit: &mut ScanVisitor<'_>,
 ) {
-    match step {
+    match plan {
         PhysicalPlan::Scan(table, AccessPath::FullScan) => {
             required.iter().for_each(|required| visit(table, required));
         }
         PhysicalPlan::Filter(input, exprs) => {
-            if !matches!(**input, PhysicalPlan::Scan(_, AccessPath::Index(..))) {
+            if !matches!(**input, PhysicalPlan::Scan(_, AccessPath::Index { .. })) {
                 visit_scanned_columns(
                     input,
-                    Some(&with_referenced(required.unwrap_or_default(), exprs)),
+                    Some(&with_referenced_columns(required.unwrap_or_default(), exprs)),
                     visit,
                 );
             }
             exprs.iter().for_each(|it| visit_subquery_scans(it, visit));
         }
         PhysicalPlan::Project(input, exprs) => {
-            let required =
-                (required.is_some() || has_join(input)).then(|| with_referenced(&[], exprs));
+            let required = (required.is_some() || has_join(input))
+                .then(|| with_referenced_columns(&[], exprs));
             visit_scanned_columns(input, required.as_deref(), visit);
             exprs.iter().for_each(|it| visit_subquery_scans(it, visit));
         }
-        PhysicalPlan::Aggregate(group) => {
-            visit_scanned_columns(&group.input, Some(&aggregate_columns(group)), visit);
+        PhysicalPlan::Aggregate(aggregate) => {
+            visit_scanned_columns(&aggregate.input, Some(&aggregate_columns(aggregate)), visit);
         }
         PhysicalPlan::Join(join) => {
-            let [mut left, mut right] = join.required(required.unwrap_or_default());
-            for (one, other) in &join.keys {
-                collect_columns(one, &mut left);
-                collect_columns(other, &mut right);
+            let [mut left, mut right] = join.required_columns_by_side(required.unwrap_or_default());
+            for (left_key, right_key) in &join.keys {
+                collect_columns(left_key, &mut left);
+                collect_columns(right_key, &mut right);
             }
             visit_scanned_columns(&join.left, join.is_vectorizable().then_some(&left), visit);
             visit_scanned_columns(&join.right, join.is_vectorizable().then_some(&right), visit);
-            join.on.iter().for_each(|it| visit_subquery_scans(it, visit));
+            join.residual.iter().for_each(|it| visit_subquery_scans(it, visit));
         }
         PhysicalPlan::Probe(probe) => {
             let mut required = Vec::new();
             probe.keys.iter().for_each(|(_, key)| collect_columns(key, &mut required));
             visit_scanned_columns(&probe.input, Some(&required), visit);
         }
-        PhysicalPlan::Sort(input, keys, Some(_)) => {
+        PhysicalPlan::Sort { input, keys, limit: Some(_) } => {
             visit_scanned_columns(
                 input,
                 keys.first().map(|key| core::slice::from_ref(&key.pos)),
                 visit,
             );
         }
-        PhysicalPlan::Sort(input, ..)
-        | PhysicalPlan::Limit(input, ..)
+        PhysicalPlan::Sort { input, .. }
+        | PhysicalPlan::Limit { input, .. }
         | PhysicalPlan::Distinct(input)
         | PhysicalPlan::DistinctOn(input, _)
         | PhysicalPlan::Window(input, _) => visit_scanned_columns(input, None, visit),
@@ -254,36 +254,39 @@ pub fn visit_scanned_columns(
 }
 
 fn visit_subquery_scans(expr: &PhysicalExpr, visit: &mut ScanVisitor<'_>) {
-    if let Some(SubPlan::Correlated(step, _)) = expr.subquery() {
-        visit_scanned_columns(step, None, visit);
+    if let Some(SubPlan::Correlated { plan, .. }) = expr.subquery() {
+        visit_scanned_columns(plan, None, visit);
     }
-    expr.for_each_child(&mut |part| visit_subquery_scans(part, visit));
+    expr.for_each_child(&mut |child| visit_subquery_scans(child, visit));
 }
 
 impl Executor<'_> {
     /// On failure, restores the meter, disables vectorization from then on and returns false.
-    pub(super) fn try_vectorized(&self, work: &mut dyn FnMut() -> SqlResult<()>) -> bool {
+    pub(super) fn try_vectorized(&self, operation: &mut dyn FnMut() -> SqlResult<()>) -> bool {
         let meter = self.meter;
-        let (left, buffered, built) =
-            (meter.remaining.get(), meter.buffered_values.get(), meter.probe_tables.borrow().len());
-        let is_done = !meter.force_row_mode.get() && work().is_ok();
-        if !is_done {
-            meter.remaining.set(left);
+        let (remaining_rows, buffered, probe_table_count) = (
+            meter.remaining_rows.get(),
+            meter.buffered_values.get(),
+            meter.probe_tables.borrow().len(),
+        );
+        let succeeded = !meter.force_row_mode.get() && operation().is_ok();
+        if !succeeded {
+            meter.remaining_rows.set(remaining_rows);
             meter.buffered_values.set(buffered);
-            meter.probe_tables.borrow_mut().truncate(built);
+            meter.probe_tables.borrow_mut().truncate(probe_table_count);
             meter.force_row_mode.set(true);
         }
-        is_done
+        succeeded
     }
 
     /// The chunks of a full table scan.
-    pub(super) fn chunks(&self, step: &PhysicalPlan) -> Option<&[Rc<Chunk>]> {
-        let PhysicalPlan::Scan(table, AccessPath::FullScan) = step else { return None };
+    pub(super) fn chunks(&self, plan: &PhysicalPlan) -> Option<&[Rc<Chunk>]> {
+        let PhysicalPlan::Scan(table, AccessPath::FullScan) = plan else { return None };
         self.store.and_then(|store| store.partition(table))?.chunks()
     }
 
-    pub(super) fn is_vectorizable(&self, step: &PhysicalPlan) -> bool {
-        match step {
+    pub(super) fn is_vectorizable(&self, plan: &PhysicalPlan) -> bool {
+        match plan {
             PhysicalPlan::Filter(input, _) | PhysicalPlan::Project(input, _) => {
                 self.is_vectorizable(input)
             }
@@ -291,21 +294,21 @@ impl Executor<'_> {
                 join.is_vectorizable()
                     && (self.is_vectorizable(&join.left) || self.is_vectorizable(&join.right))
             }
-            step => self.chunks(step).is_some(),
+            plan => self.chunks(plan).is_some(),
         }
     }
 
     /// Emits non-empty batches that have at least the `required` columns.
     pub(super) fn for_each_batch(
         &self,
-        step: &PhysicalPlan,
+        plan: &PhysicalPlan,
         required: &[usize],
         visit: &mut dyn FnMut(&Batch<'_>) -> SqlResult<()>,
     ) -> SqlResult<()> {
-        match step {
-            _ if !self.is_vectorizable(step) => {
+        match plan {
+            _ if !self.is_vectorizable(plan) => {
                 let mut rows = Vec::new();
-                self.execute(step, &mut |row| {
+                self.execute(plan, &mut |row| {
                     if rows.len() == BATCH_SIZE {
                         visit(&Batch::from_chunk(&Chunk::from_rows(core::mem::take(&mut rows))))?;
                     }
@@ -318,28 +321,30 @@ impl Executor<'_> {
                     visit(&Batch::from_chunk(&Chunk::from_rows(rows)))
                 }
             }
-            PhysicalPlan::Filter(input, exprs) => {
-                self.for_each_batch(input, &with_referenced(required, exprs), &mut |batch| {
-                    let batch = self.filtered(exprs, batch.clone())?;
+            PhysicalPlan::Filter(input, exprs) => self.for_each_batch(
+                input,
+                &with_referenced_columns(required, exprs),
+                &mut |batch| {
+                    let batch = self.filter_batch(exprs, batch.clone())?;
                     if batch.len == 0 { Ok(()) } else { visit(&batch) }
-                })
-            }
+                },
+            ),
             PhysicalPlan::Project(input, exprs) => {
-                self.for_each_batch(input, &with_referenced(&[], exprs), &mut |batch| {
+                self.for_each_batch(input, &with_referenced_columns(&[], exprs), &mut |batch| {
                     let mut chunk = Chunk::from_rows(Vec::new());
                     for (pos, expr) in exprs.iter().enumerate() {
                         let mut owned = ColumnVector::default();
                         owned.append(&self.evaluate_vector(expr, batch)?);
                         chunk.set_column(pos, owned);
                     }
-                    let side =
+                    let projected =
                         ChunkSelection { chunk: &chunk, selection: None, width: exprs.len() };
-                    visit(&Batch { sides: vec![side], len: batch.len })
+                    visit(&Batch { inputs: vec![projected], len: batch.len })
                 })
             }
             PhysicalPlan::Join(join) => self.join_batches(join, required, visit),
             _ => {
-                for chunk in self.chunks(step).unwrap_or_default() {
+                for chunk in self.chunks(plan).unwrap_or_default() {
                     self.charge_rows(chunk.rows.len())?;
                     visit(&Batch::from_chunk(chunk))?;
                 }
@@ -349,26 +354,26 @@ impl Executor<'_> {
     }
 
     /// Narrows a batch to the rows that satisfy all `conditions`.
-    pub(super) fn filtered<'b>(
+    pub(super) fn filter_batch<'b>(
         &self,
         conditions: &[PhysicalExpr],
-        mut filtered: Batch<'b>,
+        mut batch: Batch<'b>,
     ) -> SqlResult<Batch<'b>> {
         for condition in conditions {
-            if filtered.len == 0 {
+            if batch.len == 0 {
                 break;
             }
-            let truths = self.evaluate_predicate_batch(condition, &filtered)?;
-            let (mut selection, mut count) = (vec![0; filtered.len], 0);
+            let truths = self.evaluate_predicate_batch(condition, &batch)?;
+            let (mut selection, mut count) = (vec![0; batch.len], 0);
             let out = &mut selection[..];
             for (pos, truth) in truths.iter().enumerate() {
                 out[count] = pos as u32;
                 count += usize::from(*truth == TRUE);
             }
-            if count < filtered.len {
-                filtered = filtered.select(&selection[..count]);
+            if count < batch.len {
+                batch = batch.select(&selection[..count]);
             }
         }
-        Ok(filtered)
+        Ok(batch)
     }
 }

@@ -6,7 +6,7 @@
 
 use super::KeyInterner;
 use super::column_vector::{ColumnVector, PrimitiveType, gather, is_null};
-use super::join::END;
+use super::join::NO_ENTRY;
 use crate::value::Value;
 use alloc::vec;
 use alloc::vec::Vec;
@@ -37,7 +37,7 @@ struct Level {
 
 #[derive(Clone, Copy, Debug)]
 struct Bucket {
-    word: i64,
+    code: i64,
     /// Twice the prefix ID, plus one if the value is NULL.
     prefix: u32,
     id: u32,
@@ -45,15 +45,15 @@ struct Bucket {
 
 impl Level {
     #[inline(always)]
-    fn find_bucket(buckets: &[Bucket], word: i64, prefix: u32) -> usize {
-        let mixed = (word as u64 ^ u64::from(prefix) << 36).wrapping_mul(HASH_MULTIPLIER);
+    fn find_bucket(buckets: &[Bucket], code: i64, prefix: u32) -> usize {
+        let hash = (code as u64 ^ u64::from(prefix) << 36).wrapping_mul(HASH_MULTIPLIER);
         let mask = buckets.len() - 1;
         // Start at the top log2(len) bits of the hash, on both 32-bit and 64-bit targets.
         let mut pos =
-            (mixed >> 32 >> mask.leading_zeros().saturating_sub(usize::BITS - 32)) as usize;
+            (hash >> 32 >> mask.leading_zeros().saturating_sub(usize::BITS - 32)) as usize;
         loop {
             let bucket = &buckets[pos & mask];
-            if bucket.id == END || bucket.word == word && bucket.prefix == prefix {
+            if bucket.id == NO_ENTRY || bucket.code == code && bucket.prefix == prefix {
                 return pos & mask;
             }
             pos += 1;
@@ -61,77 +61,88 @@ impl Level {
     }
 
     /// Assigns the next ID. `rows` bounds the size of the direct table.
-    fn insert(&mut self, word: i64, prefix: u32, rows: usize) -> u32 {
+    fn insert(&mut self, code: i64, prefix: u32, rows: usize) -> u32 {
         let id = self.count;
         self.count += 1;
-        if prefix == 0 && (word as u64) < (u64::from(id).max(rows as u64) * MAX_DIRECT_SLOTS_PER_KEY).min(MAX_DIRECT_SLOTS) {
-            if self.direct.len() <= word as usize {
-                self.direct.resize(word as usize + 1, END);
+        if prefix == 0
+            && (code as u64)
+                < (u64::from(id).max(rows as u64) * MAX_DIRECT_SLOTS_PER_KEY).min(MAX_DIRECT_SLOTS)
+        {
+            if self.direct.len() <= code as usize {
+                self.direct.resize(code as usize + 1, NO_ENTRY);
             }
-            self.direct[word as usize] = id;
+            self.direct[code as usize] = id;
             return id;
         }
         self.hashed_count += 1;
         if self.hashed_count * 2 > self.buckets.len() {
-            let free = vec![
-                Bucket { word: 0, prefix: 0, id: END };
+            let empty_buckets = vec![
+                Bucket { code: 0, prefix: 0, id: NO_ENTRY };
                 (self.hashed_count * 4).next_power_of_two()
             ];
-            for bucket in core::mem::replace(&mut self.buckets, free) {
-                if bucket.id != END {
-                    let pos = Self::find_bucket(&self.buckets, bucket.word, bucket.prefix);
+            for bucket in core::mem::replace(&mut self.buckets, empty_buckets) {
+                if bucket.id != NO_ENTRY {
+                    let pos = Self::find_bucket(&self.buckets, bucket.code, bucket.prefix);
                     self.buckets[pos] = bucket;
                 }
             }
         }
-        let pos = Self::find_bucket(&self.buckets, word, prefix);
-        self.buckets[pos] = Bucket { word, prefix, id };
+        let pos = Self::find_bucket(&self.buckets, code, prefix);
+        self.buckets[pos] = Bucket { code, prefix, id };
         id
     }
 
     /// Resolves first-column codes until one misses the direct table; returns how many.
-    fn lookup_direct(&self, ids: &mut [u32], words: &[i64]) -> usize {
-        let known =
-            |word: &i64| self.direct.get(usize::try_from(*word).ok()?).filter(|it| **it != END);
-        let mut done = 0;
-        for (id, word) in ids.iter_mut().zip(words) {
-            let Some(known) = known(word) else { break };
-            (*id, done) = (*known, done + 1);
+    fn lookup_direct(&self, ids: &mut [u32], codes: &[i64]) -> usize {
+        let lookup = |code: &i64| {
+            self.direct.get(usize::try_from(*code).ok()?).filter(|it| **it != NO_ENTRY)
+        };
+        let mut resolved_count = 0;
+        for (id, code) in ids.iter_mut().zip(codes) {
+            let Some(found_id) = lookup(code) else { break };
+            (*id, resolved_count) = (*found_id, resolved_count + 1);
         }
-        done
+        resolved_count
     }
 
     /// Like `lookup_direct`, but inserts new codes until one needs hashing.
-    fn intern_direct(&mut self, ids: &mut [u32], words: &[i64], insert_missing: bool) -> usize {
-        let mut done = 0;
+    fn intern_direct(&mut self, ids: &mut [u32], codes: &[i64], insert_missing: bool) -> usize {
+        let mut resolved_count = 0;
         loop {
-            done += self.lookup_direct(&mut ids[done..], &words[done..]);
-            if done == ids.len() || !insert_missing || self.hashed_count > 0 {
-                return done;
+            resolved_count +=
+                self.lookup_direct(&mut ids[resolved_count..], &codes[resolved_count..]);
+            if resolved_count == ids.len() || !insert_missing || self.hashed_count > 0 {
+                return resolved_count;
             }
-            ids[done] = self.insert(words[done], 0, ids.len());
-            done += 1;
+            ids[resolved_count] = self.insert(codes[resolved_count], 0, ids.len());
+            resolved_count += 1;
         }
     }
 
     /// Extends each row's prefix ID by one column.
-    fn refine(&mut self, ids: &mut [u32], words: &[i64], nulls: &[bool], insert_missing: bool) {
+    fn extend_prefixes(
+        &mut self,
+        ids: &mut [u32],
+        codes: &[i64],
+        nulls: &[bool],
+        insert_missing: bool,
+    ) {
         let rows = ids.len();
         for pos in 0..rows {
-            if ids[pos] == END {
+            if ids[pos] == NO_ENTRY {
                 continue;
             }
-            let (mut word, mut prefix) = (words[pos], ids[pos] * 2);
+            let (mut code, mut prefix) = (codes[pos], ids[pos] * 2);
             if is_null(nulls, pos) {
-                (word, prefix) = (0, prefix + 1);
+                (code, prefix) = (0, prefix + 1);
             }
-            let is_direct = prefix == 0 && (word as u64) < self.direct.len() as u64;
-            let mut id = if is_direct { self.direct[word as usize] } else { END };
-            if self.hashed_count > 0 && id == END {
-                id = self.buckets[Self::find_bucket(&self.buckets, word, prefix)].id;
+            let is_direct = prefix == 0 && (code as u64) < self.direct.len() as u64;
+            let mut id = if is_direct { self.direct[code as usize] } else { NO_ENTRY };
+            if self.hashed_count > 0 && id == NO_ENTRY {
+                id = self.buckets[Self::find_bucket(&self.buckets, code, prefix)].id;
             }
-            if insert_missing && id == END {
-                id = self.insert(word, prefix, rows);
+            if insert_missing && id == NO_ENTRY {
+                id = self.insert(code, prefix, rows);
             }
             ids[pos] = id;
         }
@@ -181,8 +192,8 @@ impl BatchInterner {
         for key in values.chunks(self.0.len().max(1)) {
             let mut id = [0];
             for (level, value) in self.0.iter_mut().zip(key) {
-                let word = level.encode(value.clone(), true);
-                level.refine(&mut id, &[word], &[], true);
+                let code = level.encode(value.clone(), true);
+                level.extend_prefixes(&mut id, &[code], &[], true);
             }
         }
     }
@@ -197,22 +208,33 @@ impl BatchInterner {
         let mut ids = vec![0; len];
         for (column, (level, vector)) in self.0.iter_mut().zip(vectors).enumerate() {
             if let (Some(_), ColumnVector::Primitive(primitives)) = (level.primitive_type, vector) {
-                let is_plain = column == 0 && primitives.nulls.is_empty();
-                let done = if is_plain {
+                let can_use_direct_table = column == 0 && primitives.nulls.is_empty();
+                let resolved_count = if can_use_direct_table {
                     level.intern_direct(&mut ids, &primitives.values, insert_missing)
                 } else {
                     0
                 };
-                level.refine(&mut ids[done..], &primitives.values[done..], &primitives.nulls, insert_missing);
+                level.extend_prefixes(
+                    &mut ids[resolved_count..],
+                    &primitives.values[resolved_count..],
+                    &primitives.nulls,
+                    insert_missing,
+                );
                 continue;
             }
             let dictionary = vector.small_dictionary();
-            let value =
-                |pos: usize| dictionary.map_or_else(|| vector.value(pos), |(_, entries)| entries[pos].clone());
+            let value = |pos: usize| {
+                dictionary.map_or_else(|| vector.value(pos), |(_, entries)| entries[pos].clone())
+            };
             let count = dictionary.map_or(len, |(_, entries)| entries.len());
-            let words: Vec<i64> =
+            let codes: Vec<i64> =
                 (0..count).map(|pos| level.encode(value(pos), insert_missing)).collect();
-            level.refine(&mut ids, &gather(&words, dictionary.map(|(indexes, _)| indexes)), &[], insert_missing);
+            level.extend_prefixes(
+                &mut ids,
+                &gather(&codes, dictionary.map(|(indexes, _)| indexes)),
+                &[],
+                insert_missing,
+            );
         }
         ids
     }

@@ -45,7 +45,9 @@ impl PrimitiveType {
     pub(super) fn encode(value: &Value) -> Option<(Self, i64)> {
         Some(match value {
             Value::Integer(number) => (Self::Integer, *number),
-            Value::Numeric(Decimal::Short(mantissa, scale)) => (Self::Decimal(*scale), *mantissa),
+            Value::Numeric(Decimal::Short { mantissa, scale }) => {
+                (Self::Decimal(*scale), *mantissa)
+            }
             Value::Date(day) => (Self::Date, (*day).into()),
             Value::Timestamp(micros) => (Self::Timestamp, *micros),
             Value::TimestampTz(micros) => (Self::TimestampTz, *micros),
@@ -54,14 +56,14 @@ impl PrimitiveType {
         })
     }
 
-    pub(super) fn decode(self, word: i64) -> Value {
+    pub(super) fn decode(self, raw: i64) -> Value {
         match self {
-            Self::Integer => Value::Integer(word),
-            Self::Decimal(scale) => Value::Numeric(Decimal::Short(word, scale)),
-            Self::Date => Value::Date(word as i32),
-            Self::Timestamp => Value::Timestamp(word),
-            Self::TimestampTz => Value::TimestampTz(word),
-            Self::Real => Value::Real(f64::from_bits(word as u64)),
+            Self::Integer => Value::Integer(raw),
+            Self::Decimal(scale) => Value::Numeric(Decimal::Short { mantissa: raw, scale }),
+            Self::Date => Value::Date(raw as i32),
+            Self::Timestamp => Value::Timestamp(raw),
+            Self::TimestampTz => Value::TimestampTz(raw),
+            Self::Real => Value::Real(f64::from_bits(raw as u64)),
         }
     }
 }
@@ -73,40 +75,42 @@ pub(super) fn is_null(nulls: &[bool], pos: usize) -> bool {
 
 /// Applies a selection vector. `None` selects everything; an empty input stays empty.
 pub(super) fn gather<'b, T: Copy + Default>(
-    all: &'b [T],
+    values: &'b [T],
     selection: Option<&[u32]>,
 ) -> Cow<'b, [T]> {
-    let Some(selection) = selection.filter(|_| !all.is_empty()) else { return Cow::Borrowed(all) };
-    let mut found = alloc::vec![T::default(); selection.len()];
-    let out = &mut found[..];
+    let Some(selection) = selection.filter(|_| !values.is_empty()) else {
+        return Cow::Borrowed(values);
+    };
+    let mut selected = alloc::vec![T::default(); selection.len()];
+    let out = &mut selected[..];
     for pos in 0..selection.len() {
-        out[pos] = all[selection[pos] as usize];
+        out[pos] = values[selection[pos] as usize];
     }
-    found.into()
+    selected.into()
 }
 
 impl PrimitiveVector<'static> {
     /// `None` unless all non-null values share a primitive type.
     pub(super) fn from_values(values: &[Value]) -> Option<Self> {
         let (mut data_type, mut max_abs) = (None, 0);
-        let (mut words, mut nulls) = (Vec::with_capacity(values.len()), Vec::new());
+        let (mut raw_values, mut nulls) = (Vec::with_capacity(values.len()), Vec::new());
         for value in values {
-            let mut word = 0;
+            let mut raw = 0;
             if value.is_null() {
                 nulls.resize(values.len(), false);
-                nulls[words.len()] = true;
+                nulls[raw_values.len()] = true;
             } else {
-                let kind;
-                (kind, word) = PrimitiveType::encode(value)?;
-                if *data_type.get_or_insert(kind) != kind {
+                let value_type;
+                (value_type, raw) = PrimitiveType::encode(value)?;
+                if *data_type.get_or_insert(value_type) != value_type {
                     return None;
                 }
             }
-            max_abs = word.unsigned_abs().max(max_abs);
-            words.push(word);
+            max_abs = raw.unsigned_abs().max(max_abs);
+            raw_values.push(raw);
         }
         let data_type = data_type.unwrap_or_default();
-        Some(Self { data_type, max_abs, values: words.into(), nulls: nulls.into() })
+        Some(Self { data_type, max_abs, values: raw_values.into(), nulls: nulls.into() })
     }
 }
 
@@ -131,13 +135,15 @@ impl ColumnVector<'static> {
     pub fn dictionary_encode(values: Vec<Value>) -> Self {
         let (mut keys, mut codes) = (KeyInterner::default(), Vec::new());
         for value in &values {
-            let is_plain = matches!(value, Value::Text(_) | Value::Boolean(_) | Value::Null);
-            if !is_plain || keys.len() > BASE_DICTIONARY_SIZE + codes.len() / ROWS_PER_DICTIONARY_ENTRY {
+            let is_encodable = matches!(value, Value::Text(_) | Value::Boolean(_) | Value::Null);
+            if !is_encodable
+                || keys.len() > BASE_DICTIONARY_SIZE + codes.len() / ROWS_PER_DICTIONARY_ENTRY
+            {
                 return Self::from_values(values);
             }
             codes.push(keys.intern(core::slice::from_ref(value)).0 as u32);
         }
-        let dictionary = (0..keys.len()).map(|number| keys.key(number)[0].clone());
+        let dictionary = (0..keys.len()).map(|id| keys.key(id)[0].clone());
         Self::Dictionary(codes.into(), dictionary.collect())
     }
 
@@ -169,8 +175,8 @@ impl ColumnVector<'static> {
         let Self::Dictionary(codes, dictionary) = self else { return };
         let (codes, dictionary) = (codes.to_mut(), dictionary.to_mut());
         if let Some((other_codes, values)) = other.small_dictionary() {
-            let from = dictionary.len() as u32;
-            codes.extend(other_codes.iter().map(|code| from + code));
+            let code_offset = dictionary.len() as u32;
+            codes.extend(other_codes.iter().map(|code| code_offset + code));
             dictionary.extend_from_slice(values);
             return;
         }

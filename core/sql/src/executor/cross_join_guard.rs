@@ -6,8 +6,8 @@ use crate::shard::AccessPath;
 
 impl Executor<'_> {
     /// Valid only if all rows of `plan` will be consumed.
-    pub(super) fn check_cross_join(&self, step: &PhysicalPlan) -> SqlResult<()> {
-        match step {
+    pub(super) fn check_cross_join(&self, plan: &PhysicalPlan) -> SqlResult<()> {
+        match plan {
             PhysicalPlan::Filter(input, _) | PhysicalPlan::Project(input, _) => {
                 self.check_cross_join(input)
             }
@@ -19,17 +19,17 @@ impl Executor<'_> {
         }
     }
 
-    fn min_rows(&self, step: &PhysicalPlan) -> u64 {
-        let rows = match step {
+    fn min_rows(&self, plan: &PhysicalPlan) -> u64 {
+        let rows = match plan {
             PhysicalPlan::Project(input, _) => return self.min_rows(input),
-            PhysicalPlan::Join(join) if join.keys.is_empty() && join.on.is_empty() => {
+            PhysicalPlan::Join(join) if join.keys.is_empty() && join.residual.is_empty() => {
                 return self.min_rows(&join.left).saturating_mul(self.min_rows(&join.right));
             }
-            PhysicalPlan::Series(parts)
-                if !parts.iter().any(super::batch::has_correlated_subquery) =>
+            PhysicalPlan::Series(args)
+                if !args.iter().any(super::batch::has_correlated_subquery) =>
             {
-                match self.series_bounds(parts) {
-                    Ok(Some([from, to, 1])) if from <= to => return to.abs_diff(from),
+                match self.series_bounds(args) {
+                    Ok(Some([start, stop, 1])) if start <= stop => return stop.abs_diff(start),
                     _ => None,
                 }
             }

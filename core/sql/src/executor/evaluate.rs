@@ -26,8 +26,8 @@ pub fn evaluate_constant(expr: &PhysicalExpr, dialect: Dialect) -> SqlResult<Val
     executor.evaluate(expr, &[])
 }
 
-fn compare(op: Comparison, one: &Value, other: &Value) -> Option<bool> {
-    (!one.is_null() && !other.is_null()).then(|| op.holds(one.cmp(other)))
+fn compare(op: Comparison, left: &Value, right: &Value) -> Option<bool> {
+    (!left.is_null() && !right.is_null()).then(|| op.holds(left.cmp(right)))
 }
 
 fn negate_if(truth: Option<bool>, negated: bool) -> Option<bool> {
@@ -51,7 +51,7 @@ impl Executor<'_> {
         Ok(scratch)
     }
 
-    fn is_true(&self, value: &Value) -> SqlResult<Option<bool>> {
+    fn to_truth_value(&self, value: &Value) -> SqlResult<Option<bool>> {
         match value {
             Value::Null => Ok(None),
             Value::Boolean(truth) => Ok(Some(*truth)),
@@ -59,8 +59,10 @@ impl Executor<'_> {
                 Ok(Some(coerce_to_number(value).cmp(&Value::Integer(0)).is_ne()))
             }
             value => {
-                let message =
-                    format!("condition must be type boolean, found \"{}\"", value.to_text(self.dialect));
+                let message = format!(
+                    "condition must be type boolean, found \"{}\"",
+                    value.to_text(self.dialect)
+                );
                 Err(SqlError::new(SqlState::DatatypeMismatch, message))
             }
         }
@@ -72,36 +74,36 @@ impl Executor<'_> {
         expr: &PhysicalExpr,
         row: &[Value],
     ) -> SqlResult<Option<bool>> {
-        let (mut a, mut b, mut c) = (Value::Null, Value::Null, Value::Null);
+        let (mut scratch1, mut scratch2, mut scratch3) = (Value::Null, Value::Null, Value::Null);
         Ok(match expr {
             Expr::Compare(op, operands) => {
-                let one = self.evaluate_ref(&operands.0, row, &mut a)?;
-                compare(*op, one, self.evaluate_ref(&operands.1, row, &mut b)?)
+                let left = self.evaluate_ref(&operands.0, row, &mut scratch1)?;
+                compare(*op, left, self.evaluate_ref(&operands.1, row, &mut scratch2)?)
             }
-            Expr::And(parts) => return self.short_circuit(parts, row, false),
-            Expr::Or(parts) => return self.short_circuit(parts, row, true),
+            Expr::And(terms) => return self.short_circuit(terms, row, false),
+            Expr::Or(terms) => return self.short_circuit(terms, row, true),
             Expr::Not(operand) => self.evaluate_predicate(operand, row)?.map(|truth| !truth),
-            Expr::IsNull(operand, negated) => {
-                Some(self.evaluate_ref(operand, row, &mut a)?.is_null() != *negated)
+            Expr::IsNull { operand, negated } => {
+                Some(self.evaluate_ref(operand, row, &mut scratch1)?.is_null() != *negated)
             }
-            Expr::IsTruth(operand, truth, negated) => {
+            Expr::IsTruth { operand, truth, negated } => {
                 Some((self.evaluate_predicate(operand, row)? == Some(*truth)) != *negated)
             }
-            Expr::IsDistinct(operands, negated) => {
-                let one = self.evaluate_ref(&operands.0, row, &mut a)?;
-                Some((one != self.evaluate_ref(&operands.1, row, &mut b)?) != *negated)
+            Expr::IsDistinct { operands, negated } => {
+                let left = self.evaluate_ref(&operands.0, row, &mut scratch1)?;
+                Some((left != self.evaluate_ref(&operands.1, row, &mut scratch2)?) != *negated)
             }
-            Expr::Between(operands, negated) => {
-                let value = self.evaluate_ref(&operands.0, row, &mut a)?;
+            Expr::Between { operands, negated } => {
+                let value = self.evaluate_ref(&operands.0, row, &mut scratch1)?;
                 let low = compare(
                     Comparison::GreaterEqual,
                     value,
-                    self.evaluate_ref(&operands.1, row, &mut b)?,
+                    self.evaluate_ref(&operands.1, row, &mut scratch2)?,
                 );
                 let high = compare(
                     Comparison::LessEqual,
                     value,
-                    self.evaluate_ref(&operands.2, row, &mut c)?,
+                    self.evaluate_ref(&operands.2, row, &mut scratch3)?,
                 );
                 let within = match (low, high) {
                     (Some(false), _) | (_, Some(false)) => Some(false),
@@ -110,17 +112,17 @@ impl Executor<'_> {
                 };
                 negate_if(within, *negated)
             }
-            Expr::In(operand, list, negated) => {
+            Expr::In { operand, list, negated } => {
                 if list.is_empty() {
                     return Ok(Some(*negated));
                 }
-                let value = self.evaluate_ref(operand, row, &mut a)?;
+                let value = self.evaluate_ref(operand, row, &mut scratch1)?;
                 if value.is_null() {
                     return Ok(None);
                 }
                 let mut found = Some(false);
                 for item in list {
-                    let item = self.evaluate_ref(item, row, &mut b)?;
+                    let item = self.evaluate_ref(item, row, &mut scratch2)?;
                     if item.is_null() {
                         found = None;
                     } else if item == value {
@@ -130,15 +132,15 @@ impl Executor<'_> {
                 }
                 negate_if(found, *negated)
             }
-            Expr::InSubquery(operand, query, negated) => {
-                let value = self.evaluate_ref(operand, row, &mut a)?;
-                negate_if(self.is_in(value, query, row)?, *negated)
+            Expr::InSubquery { operand, query, negated } => {
+                let value = self.evaluate_ref(operand, row, &mut scratch1)?;
+                negate_if(self.evaluate_in_subquery(value, query, row)?, *negated)
             }
-            Expr::Like(operands, op) => {
-                let text = self.evaluate_ref(&operands.0, row, &mut a)?;
-                let pattern = self.evaluate_ref(&operands.1, row, &mut b)?;
+            Expr::Like(operands, options) => {
+                let text = self.evaluate_ref(&operands.0, row, &mut scratch1)?;
+                let pattern = self.evaluate_ref(&operands.1, row, &mut scratch2)?;
                 let escape = match &operands.2 {
-                    Some(escape) => match self.evaluate_ref(escape, row, &mut c)? {
+                    Some(escape) => match self.evaluate_ref(escape, row, &mut scratch3)? {
                         Value::Null => return Ok(None),
                         escape => escape.to_text(self.dialect).chars().next(),
                     },
@@ -150,24 +152,27 @@ impl Executor<'_> {
                     (Value::Text(text), Value::Text(pattern)) => {
                         // Long strings count toward cancellation checks.
                         if text.len() >= LONG_STRING_BYTES {
-                            super::report_progress(self.meter.budget, text.len() as u64 / LIKE_BYTES_PER_ROW)?;
+                            super::report_progress(
+                                self.meter.budget,
+                                text.len() as u64 / LIKE_BYTES_PER_ROW,
+                            )?;
                         }
-                        Some(like(text, pattern, escape, op.case_insensitive))
+                        Some(like(text, pattern, escape, options.case_insensitive))
                     }
                     (text, pattern) => {
                         let (text, pattern) =
                             (text.to_text(self.dialect), pattern.to_text(self.dialect));
-                        Some(like(&text, &pattern, escape, op.case_insensitive))
+                        Some(like(&text, &pattern, escape, options.case_insensitive))
                     }
                 };
-                negate_if(is_match, op.negated)
+                negate_if(is_match, options.negated)
             }
             Expr::Exists(query) => Some(match query {
                 SubPlan::Materialized(stage) => !self.stage_output(*stage)?.rows().is_empty(),
-                SubPlan::Correlated(step, _) => {
+                SubPlan::Correlated { plan, .. } => {
                     let mut found = false;
                     let outer = OuterRow { row, parent: self.outer };
-                    Executor { outer: Some(&outer), ..*self }.execute(step, &mut |_| {
+                    Executor { outer: Some(&outer), ..*self }.execute(plan, &mut |_| {
                         found = true;
                         Ok(RowFlow::Stop)
                     })?;
@@ -175,8 +180,8 @@ impl Executor<'_> {
                 }
             }),
             _ => {
-                let value = self.evaluate_ref(expr, row, &mut a)?;
-                return self.is_true(value);
+                let value = self.evaluate_ref(expr, row, &mut scratch1)?;
+                return self.to_truth_value(value);
             }
         })
     }
@@ -184,13 +189,13 @@ impl Executor<'_> {
     /// Stops at the first term that equals `decisive`: false for AND, true for OR.
     fn short_circuit(
         &self,
-        parts: &[PhysicalExpr],
+        terms: &[PhysicalExpr],
         row: &[Value],
         decisive: bool,
     ) -> SqlResult<Option<bool>> {
         let mut result = Some(!decisive);
-        for part in parts {
-            match self.evaluate_predicate(part, row)? {
+        for term in terms {
+            match self.evaluate_predicate(term, row)? {
                 Some(truth) if truth == decisive => return Ok(Some(decisive)),
                 Some(_) => {}
                 None => result = None,
@@ -199,18 +204,23 @@ impl Executor<'_> {
         Ok(result)
     }
 
-    fn is_in(&self, value: &Value, query: &SubPlan, row: &[Value]) -> SqlResult<Option<bool>> {
-        let step = match query {
+    fn evaluate_in_subquery(
+        &self,
+        value: &Value,
+        query: &SubPlan,
+        row: &[Value],
+    ) -> SqlResult<Option<bool>> {
+        let plan = match query {
             SubPlan::Materialized(stage) => return Ok(self.stage_output(*stage)?.contains(value)),
-            SubPlan::Correlated(step, _) => step,
+            SubPlan::Correlated { plan, .. } => plan,
         };
         let mut found = Some(false);
         let outer = OuterRow { row, parent: self.outer };
-        Executor { outer: Some(&outer), ..*self }.execute(step, &mut |row| {
-            let one = row.values.first().unwrap_or(&Value::Null);
-            if one.is_null() || value.is_null() {
+        Executor { outer: Some(&outer), ..*self }.execute(plan, &mut |row| {
+            let candidate = row.values.first().unwrap_or(&Value::Null);
+            if candidate.is_null() || value.is_null() {
                 found = None;
-            } else if one == value {
+            } else if candidate == value {
                 found = Some(true);
                 return Ok(RowFlow::Stop);
             }
@@ -225,22 +235,24 @@ impl Executor<'_> {
             Expr::Column(ColumnSlot::Local(pos)) => {
                 Ok(row.get(*pos).cloned().unwrap_or(Value::Null))
             }
-            Expr::Column(ColumnSlot::Outer(up, pos)) => {
+            Expr::Column(ColumnSlot::Outer { depth, offset: pos }) => {
                 let mut outer = self.outer;
-                for _ in 0..*up {
+                for _ in 0..*depth {
                     outer = outer.and_then(|it| it.parent);
                 }
-                outer
-                    .and_then(|it| it.row.get(*pos))
-                    .cloned()
-                    .ok_or_else(|| SqlError::new(SqlState::InternalError, "correlated subquery executed without an outer row"))
+                outer.and_then(|it| it.row.get(*pos)).cloned().ok_or_else(|| {
+                    SqlError::new(
+                        SqlState::InternalError,
+                        "correlated subquery executed without an outer row",
+                    )
+                })
             }
-            Expr::Chain(first, rest) => {
+            Expr::Chain { first, rest } => {
                 let mut scratch = Value::Null;
                 let mut value = self.evaluate(first, row)?;
-                for (infix, next) in rest {
+                for (op, next) in rest {
                     let next = self.evaluate_ref(next, row, &mut scratch)?;
-                    value = self.charge_value(binary_op(*infix, &value, next, self.dialect)?)?;
+                    value = self.charge_value(binary_op(*op, &value, next, self.dialect)?)?;
                 }
                 Ok(value)
             }
@@ -252,7 +264,7 @@ impl Executor<'_> {
                     other => Ok(other),
                 },
             },
-            Expr::Case(operand, arms, otherwise) => {
+            Expr::Case { operand, arms, otherwise } => {
                 let operand = operand.as_ref().map(|it| self.evaluate(it, row)).transpose()?;
                 for (when, then) in arms {
                     let is_match = match &operand {
@@ -267,13 +279,15 @@ impl Executor<'_> {
                 }
                 otherwise.as_ref().map_or(Ok(Value::Null), |it| self.evaluate(it, row))
             }
-            Expr::Cast(operand, kind) => cast(&self.evaluate(operand, row)?, *kind, self.dialect),
-            Expr::Coerce(operand, kind) if !self.dialect.is_sqlite() => {
-                self.evaluate_range_checked(operand, *kind, row)
+            Expr::Cast(operand, data_type) => {
+                cast(&self.evaluate(operand, row)?, *data_type, self.dialect)
             }
-            Expr::Coerce(operand, kind) => {
+            Expr::Coerce(operand, data_type) if !self.dialect.is_sqlite() => {
+                self.evaluate_range_checked(operand, *data_type, row)
+            }
+            Expr::Coerce(operand, data_type) => {
                 let value = self.evaluate(operand, row)?;
-                Ok(match (&value, *kind) {
+                Ok(match (&value, *data_type) {
                     (Value::Integer(_) | Value::Real(_), Type::Text) => {
                         Value::Text(value.to_text(self.dialect).into())
                     }
@@ -283,8 +297,8 @@ impl Executor<'_> {
             }
             // COALESCE evaluates lazily.
             Expr::Call(Function::Coalesce, args) => {
-                for it in args {
-                    let value = self.evaluate(it, row)?;
+                for arg in args {
+                    let value = self.evaluate(arg, row)?;
                     if !value.is_null() {
                         return Ok(value);
                     }
@@ -293,8 +307,8 @@ impl Executor<'_> {
             }
             Expr::Call(function, args) => {
                 let mut values = smallvec::SmallVec::<[Value; 4]>::new();
-                for it in args {
-                    values.push(self.evaluate(it, row)?);
+                for arg in args {
+                    values.push(self.evaluate(arg, row)?);
                 }
                 self.charge_value(super::function::call(*function, &values, self.dialect)?)
             }
@@ -310,8 +324,12 @@ impl Executor<'_> {
     /// Charges long strings against the memory limit.
     fn charge_value(&self, value: Value) -> SqlResult<Value> {
         match &value {
-            Value::Text(text) if text.len() > LONG_STRING_BYTES => self.charge_memory(text.len() / STRING_BYTES_PER_VALUE)?,
-            Value::Bytes(bytes) if bytes.len() > LONG_STRING_BYTES => self.charge_memory(bytes.len() / STRING_BYTES_PER_VALUE)?,
+            Value::Text(text) if text.len() > LONG_STRING_BYTES => {
+                self.charge_memory(text.len() / STRING_BYTES_PER_VALUE)?
+            }
+            Value::Bytes(bytes) if bytes.len() > LONG_STRING_BYTES => {
+                self.charge_memory(bytes.len() / STRING_BYTES_PER_VALUE)?
+            }
             _ => {}
         }
         Ok(value)
@@ -321,28 +339,28 @@ impl Executor<'_> {
     fn evaluate_range_checked(
         &self,
         expr: &PhysicalExpr,
-        kind: Type,
+        data_type: Type,
         row: &[Value],
     ) -> SqlResult<Value> {
-        let Expr::Chain(first, rest) = expr else {
-            return check_integer_range(self.evaluate(expr, row)?, kind);
+        let Expr::Chain { first, rest } = expr else {
+            return check_integer_range(self.evaluate(expr, row)?, data_type);
         };
         let mut scratch = Value::Null;
         let mut value = self.evaluate(first, row)?;
-        for (infix, next) in rest {
+        for (op, next) in rest {
             let next = self.evaluate_ref(next, row, &mut scratch)?;
-            value = binary_op(*infix, &value, next, self.dialect)?;
+            value = binary_op(*op, &value, next, self.dialect)?;
             // A left shift truncates instead of overflowing.
             value = match value {
-                Value::Integer(bits) if *infix == BinaryOp::ShiftLeft => {
-                    let is_small = kind == Type::SmallInt;
-                    Value::Integer(if is_small {
+                Value::Integer(bits) if *op == BinaryOp::ShiftLeft => {
+                    let is_smallint = data_type == Type::SmallInt;
+                    Value::Integer(if is_smallint {
                         (bits as i16).into()
                     } else {
                         (bits as i32).into()
                     })
                 }
-                value => check_integer_range(value, kind)?,
+                value => check_integer_range(value, data_type)?,
             };
         }
         Ok(value)
@@ -352,10 +370,11 @@ impl Executor<'_> {
     fn scalar_subquery(&self, query: &SubPlan, row: &[Value]) -> SqlResult<Value> {
         let mut value = None;
         let is_sqlite = self.dialect.is_sqlite();
-        let mut take = |row: &[Value]| {
+        let mut accept_row = |row: &[Value]| {
             if value.is_some() {
                 let message = "more than one row returned by a subquery used as an expression";
-                return Err(SqlError::new(SqlState::CardinalityViolation, message).hint("add LIMIT 1 or use an aggregate"));
+                return Err(SqlError::new(SqlState::CardinalityViolation, message)
+                    .hint("add LIMIT 1 or use an aggregate"));
             }
             value = Some(row.first().cloned().unwrap_or(Value::Null));
             Ok(if is_sqlite { RowFlow::Stop } else { RowFlow::Continue })
@@ -363,15 +382,15 @@ impl Executor<'_> {
         match query {
             SubPlan::Materialized(stage) => {
                 for row in self.stage_output(*stage)?.rows() {
-                    if take(row)? == RowFlow::Stop {
+                    if accept_row(row)? == RowFlow::Stop {
                         break;
                     }
                 }
             }
-            SubPlan::Correlated(step, _) => {
+            SubPlan::Correlated { plan, .. } => {
                 let outer = OuterRow { row, parent: self.outer };
                 let inner = Executor { outer: Some(&outer), ..*self };
-                inner.execute(step, &mut |row| take(row.values))?;
+                inner.execute(plan, &mut |row| accept_row(row.values))?;
             }
         }
         Ok(value.unwrap_or(Value::Null))

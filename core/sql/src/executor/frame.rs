@@ -17,11 +17,11 @@ pub(super) type FrameRanges = [Range<usize>; 3];
 pub(super) struct WindowPartition<'p> {
     rows: &'p [KeyedRow],
     /// Number of PARTITION BY keys, which precede the ORDER BY keys.
-    width: usize,
+    partition_key_count: usize,
     /// Peer group of each row.
-    groups: Vec<usize>,
+    peer_groups: Vec<usize>,
     /// Start of each peer group, followed by the partition length.
-    starts: Vec<usize>,
+    group_starts: Vec<usize>,
     /// Direction of the first ORDER BY key.
     descending: bool,
     /// The rows whose first key is not NULL.
@@ -29,57 +29,62 @@ pub(super) struct WindowPartition<'p> {
 }
 
 impl<'p> WindowPartition<'p> {
-    pub(super) fn new(
-        rows: &'p [KeyedRow],
-        width: usize,
-        descending: bool,
-    ) -> Self {
-        let (mut groups, mut starts) = (Vec::with_capacity(rows.len()), Vec::new());
+    pub(super) fn new(rows: &'p [KeyedRow], partition_key_count: usize, descending: bool) -> Self {
+        let (mut peer_groups, mut group_starts) = (Vec::with_capacity(rows.len()), Vec::new());
         for (pos, KeyedRow { keys, .. }) in rows.iter().enumerate() {
-            if pos == 0 || keys[width..] != rows[pos - 1].keys[width..] {
-                starts.push(pos);
+            if pos == 0 || keys[partition_key_count..] != rows[pos - 1].keys[partition_key_count..]
+            {
+                group_starts.push(pos);
             }
-            groups.push(starts.len() - 1);
+            peer_groups.push(group_starts.len() - 1);
         }
-        starts.push(rows.len());
-        let is_null = |it: &KeyedRow| it.keys.get(width).is_some_and(Value::is_null);
+        group_starts.push(rows.len());
+        let is_null = |it: &KeyedRow| it.keys.get(partition_key_count).is_some_and(Value::is_null);
         let first = rows.iter().position(|it| !is_null(it)).unwrap_or(rows.len());
         let count = rows[first..].iter().take_while(|it| !is_null(it)).count();
-        Self { rows, width, groups, starts, descending, non_null: first..first + count }
+        Self {
+            rows,
+            partition_key_count,
+            peer_groups,
+            group_starts,
+            descending,
+            non_null: first..first + count,
+        }
     }
 
-    pub(super) fn group(&self, pos: usize) -> usize {
-        self.groups[pos]
+    pub(super) fn peer_group(&self, pos: usize) -> usize {
+        self.peer_groups[pos]
     }
 
     pub(super) fn peers(&self, pos: usize) -> Range<usize> {
-        let group = self.groups[pos];
-        self.starts[group]..self.starts[group + 1]
+        let group = self.peer_groups[pos];
+        self.group_starts[group]..self.group_starts[group + 1]
     }
 
     pub(super) fn frame(&self, pos: usize, frame: &WindowFrame) -> FrameRanges {
-        let from = self.edge(pos, frame, &frame.from, false);
-        let to = self.edge(pos, frame, &frame.to, true).max(from);
+        let start = self.bound_position(pos, frame, &frame.start, false);
+        let end = self.bound_position(pos, frame, &frame.end, true).max(start);
         let excluded = match frame.exclusion {
-            FrameExclusion::NoOthers => return [from..to, 0..0, 0..0],
+            FrameExclusion::NoOthers => return [start..end, 0..0, 0..0],
             FrameExclusion::CurrentRow => pos..pos + 1,
             FrameExclusion::Group | FrameExclusion::Ties => self.peers(pos),
         };
-        let is_in = frame.exclusion == FrameExclusion::Ties && (from..to).contains(&pos);
-        let current = if is_in { pos..pos + 1 } else { 0..0 };
-        [from..to.min(excluded.start).max(from), current, from.max(excluded.end).min(to)..to]
+        let keeps_current_row =
+            frame.exclusion == FrameExclusion::Ties && (start..end).contains(&pos);
+        let current = if keeps_current_row { pos..pos + 1 } else { 0..0 };
+        [start..end.min(excluded.start).max(start), current, start.max(excluded.end).min(end)..end]
     }
 
     /// Inclusive start or exclusive end of a frame.
-    fn edge(
+    fn bound_position(
         &self,
         pos: usize,
         frame: &WindowFrame,
-        edge: &FrameBound<Value>,
+        bound: &FrameBound<Value>,
         is_end: bool,
     ) -> usize {
         let len = self.rows.len();
-        let (offset, is_before) = match edge {
+        let (offset, is_preceding) = match bound {
             FrameBound::UnboundedPreceding => return 0,
             FrameBound::UnboundedFollowing => return len,
             FrameBound::CurrentRow => (&Value::Integer(0), true),
@@ -90,31 +95,39 @@ impl<'p> WindowPartition<'p> {
             Value::Integer(offset) => usize::try_from(*offset).unwrap_or(usize::MAX),
             _ => 0,
         };
-        let shift = |from: usize| {
-            let from = from + usize::from(is_end);
-            if is_before { from.saturating_sub(count) } else { from.saturating_add(count) }
+        let shift = |start: usize| {
+            let start = start + usize::from(is_end);
+            if is_preceding { start.saturating_sub(count) } else { start.saturating_add(count) }
         };
         match frame.unit {
             FrameUnit::Rows => shift(pos).min(len),
-            FrameUnit::Groups => self.starts[shift(self.groups[pos]).min(self.starts.len() - 1)],
+            FrameUnit::Groups => {
+                self.group_starts[shift(self.peer_groups[pos]).min(self.group_starts.len() - 1)]
+            }
             FrameUnit::Range => {
                 let peers = self.peers(pos);
                 // The RANGE frame of a NULL key is its peer group.
-                if *edge == FrameBound::CurrentRow || !self.non_null.contains(&pos) {
+                if *bound == FrameBound::CurrentRow || !self.non_null.contains(&pos) {
                     return if is_end { peers.end } else { peers.start };
                 }
-                self.range_boundary(pos, offset, is_before, is_end)
+                self.range_boundary(pos, offset, is_preceding, is_end)
             }
         }
     }
 
     /// Binary search for the boundary of a RANGE frame with an offset.
-    fn range_boundary(&self, pos: usize, offset: &Value, is_before: bool, is_end: bool) -> usize {
-        let key = |it: &KeyedRow| it.keys[self.width].clone();
-        let is_less = is_before != self.descending;
-        let bound = Bound::new(&key(&self.rows[pos]), offset, is_less);
-        let comes_before = |it: &KeyedRow| {
-            let order = bound.order(&key(it));
+    fn range_boundary(
+        &self,
+        pos: usize,
+        offset: &Value,
+        is_preceding: bool,
+        is_end: bool,
+    ) -> usize {
+        let key = |it: &KeyedRow| it.keys[self.partition_key_count].clone();
+        let subtract = is_preceding != self.descending;
+        let bound = RangeBound::new(&key(&self.rows[pos]), offset, subtract);
+        let comes_before = |row: &KeyedRow| {
+            let order = bound.compare_key(&key(row));
             let order = if self.descending { order.reverse() } else { order };
             order == Ordering::Less || is_end && order == Ordering::Equal
         };
@@ -123,43 +136,47 @@ impl<'p> WindowPartition<'p> {
 }
 
 /// A key plus an offset, widened against overflow.
-enum Bound {
+enum RangeBound {
     Integer(i128),
-    Exact(Decimal),
+    Decimal(Decimal),
     Real(f64),
 }
 
-impl Bound {
-    fn new(key: &Value, offset: &Value, is_less: bool) -> Self {
+impl RangeBound {
+    fn new(key: &Value, offset: &Value, subtract: bool) -> Self {
         if let (Value::Integer(key), Value::Integer(offset)) = (key, offset) {
             let (key, offset) = (i128::from(*key), i128::from(*offset));
-            return Self::Integer(if is_less { key - offset } else { key + offset });
+            return Self::Integer(if subtract { key - offset } else { key + offset });
         }
-        let exact = |value: &Value| match value {
+        let to_decimal = |value: &Value| match value {
             Value::Integer(number) => Some(Decimal::from(*number)),
             Value::Numeric(number) => Some(number.clone()),
             _ => None,
         };
-        if let (Some(key), Some(offset)) = (exact(key), exact(offset)) {
-            let bound = key.try_add(&if is_less { offset.negated() } else { offset });
+        if let (Some(key), Some(offset)) = (to_decimal(key), to_decimal(offset)) {
+            let bound = key.try_add(&if subtract { offset.negated() } else { offset });
             // On overflow, the bound lies beyond every key.
             return bound
-                .map_or(Self::Real(if is_less { f64::MIN } else { f64::MAX }), Self::Exact);
+                .map_or(Self::Real(if subtract { f64::MIN } else { f64::MAX }), Self::Decimal);
         }
-        let real = |value: &Value| match value {
+        let to_float = |value: &Value| match value {
             Value::Integer(number) => *number as f64,
             Value::Real(number) => *number,
             Value::Numeric(number) => number.to_f64(),
             _ => 0.0,
         };
-        Self::Real(if is_less { real(key) - real(offset) } else { real(key) + real(offset) })
+        Self::Real(if subtract {
+            to_float(key) - to_float(offset)
+        } else {
+            to_float(key) + to_float(offset)
+        })
     }
 
-    fn order(&self, key: &Value) -> Ordering {
+    fn compare_key(&self, key: &Value) -> Ordering {
         match (self, key) {
             (Self::Integer(bound), Value::Integer(key)) => i128::from(*key).cmp(bound),
             (Self::Integer(bound), key) => key.cmp(&Value::Real(*bound as f64)),
-            (Self::Exact(bound), key) => key.cmp(&Value::Numeric(bound.clone())),
+            (Self::Decimal(bound), key) => key.cmp(&Value::Numeric(bound.clone())),
             (Self::Real(bound), key) => key.cmp(&Value::Real(*bound)),
         }
     }
@@ -169,15 +186,21 @@ impl Bound {
 pub(super) struct SlidingAggregate<'c> {
     call: &'c PhysicalAggregate,
     state: Accumulator,
-    seen: KeyInterner,
+    distinct_values: KeyInterner,
     ranges: FrameRanges,
-    value: Option<Value>,
+    cached_result: Option<Value>,
 }
 
 impl<'c> SlidingAggregate<'c> {
     pub(super) fn new(call: &'c PhysicalAggregate) -> Self {
         let state = Accumulator::new(call.function);
-        Self { call, state, seen: KeyInterner::default(), ranges: [0..0, 0..0, 0..0], value: None }
+        Self {
+            call,
+            state,
+            distinct_values: KeyInterner::default(),
+            ranges: [0..0, 0..0, 0..0],
+            cached_result: None,
+        }
     }
 
     pub(super) fn value<'r>(
@@ -186,7 +209,7 @@ impl<'c> SlidingAggregate<'c> {
         ranges: &FrameRanges,
         row: &dyn Fn(usize) -> &'r Row,
     ) -> SqlResult<Value> {
-        if let Some(value) = self.value.as_ref().filter(|_| self.ranges == *ranges) {
+        if let Some(value) = self.cached_result.as_ref().filter(|_| self.ranges == *ranges) {
             return Ok(value.clone());
         }
         let (old, new) = (self.ranges[0].clone(), ranges[0].clone());
@@ -203,19 +226,25 @@ impl<'c> SlidingAggregate<'c> {
                 break;
             }
         }
-        let rest = if is_incremental {
+        let ranges_to_add = if is_incremental {
             [old.end..new.end, 0..0, 0..0]
         } else {
-            (self.state, self.seen) =
+            (self.state, self.distinct_values) =
                 (Accumulator::new(self.call.function), KeyInterner::default());
             ranges.clone()
         };
-        for pos in rest.into_iter().flatten() {
+        for pos in ranges_to_add.into_iter().flatten() {
             executor.charge_rows(1)?;
-            executor.accumulate(self.call, row(pos), 0, &mut self.state, &mut self.seen)?;
+            executor.accumulate(
+                self.call,
+                row(pos),
+                0,
+                &mut self.state,
+                &mut self.distinct_values,
+            )?;
         }
         let value = self.state.result(self.call.function, executor.dialect)?;
-        (self.ranges, self.value) = (ranges.clone(), Some(value.clone()));
+        (self.ranges, self.cached_result) = (ranges.clone(), Some(value.clone()));
         Ok(value)
     }
 }

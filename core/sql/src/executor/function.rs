@@ -15,7 +15,7 @@ use alloc::string::String;
 const MAX_TEXT_BYTES: usize = 16 << 20;
 
 pub(super) fn call(function: Function, args: &[Value], dialect: Dialect) -> SqlResult<Value> {
-    let text = |pos: usize| -> String {
+    let text_arg = |pos: usize| -> String {
         args.get(pos).map_or_else(String::new, |value| value.to_text(dialect))
     };
     let accepts_null = matches!(
@@ -36,10 +36,14 @@ pub(super) fn call(function: Function, args: &[Value], dialect: Dialect) -> SqlR
     {
         let message = format!("function {}(bytea) does not exist", function.name());
         let length = Value::Integer(bytes.len() as i64);
-        return if function == Function::Length { Ok(length) } else { Err(SqlError::new(SqlState::UndefinedFunction, message)) };
+        return if function == Function::Length {
+            Ok(length)
+        } else {
+            Err(SqlError::new(SqlState::UndefinedFunction, message))
+        };
     }
     Ok(match function {
-        Function::Abs => match number(function, first, dialect)? {
+        Function::Abs => match numeric_arg(function, first, dialect)? {
             Value::Integer(number) if number < 0 => negate(&Value::Integer(number), dialect)?,
             Value::Real(number) => Value::Real(number.abs()),
             Value::Numeric(number) if number.is_negative() => Value::Numeric(number.negated()),
@@ -52,13 +56,13 @@ pub(super) fn call(function: Function, args: &[Value], dialect: Dialect) -> SqlR
         Function::Coalesce => args.iter().find(|it| !it.is_null()).cloned().unwrap_or(Value::Null),
         Function::Uniform => super::random::uniform(args)?,
         Function::Zipf => super::random::zipf(args)?,
-        Function::Length => Value::Integer(text(0).chars().count() as i64),
-        Function::Lower => Value::Text(text(0).to_lowercase().into()),
-        Function::Upper => Value::Text(text(0).to_uppercase().into()),
-        Function::Substr => substr(&text(0), args, dialect)?,
+        Function::Length => Value::Integer(text_arg(0).chars().count() as i64),
+        Function::Lower => Value::Text(text_arg(0).to_lowercase().into()),
+        Function::Upper => Value::Text(text_arg(0).to_uppercase().into()),
+        Function::Substr => substr(&text_arg(0), args, dialect)?,
         Function::Trim | Function::TrimLeft | Function::TrimRight => {
             let (text, chars) =
-                (text(0), second.map_or_else(|| " ".into(), |it| it.to_text(dialect)));
+                (text_arg(0), second.map_or_else(|| " ".into(), |it| it.to_text(dialect)));
             let is_trimmed = |ch: char| chars.contains(ch);
             let mut trimmed = text.as_str();
             if function != Function::TrimRight {
@@ -70,7 +74,7 @@ pub(super) fn call(function: Function, args: &[Value], dialect: Dialect) -> SqlR
             Value::text(trimmed)
         }
         Function::Replace => {
-            let (text, from, to) = (text(0), text(1), text(2));
+            let (text, from, to) = (text_arg(0), text_arg(1), text_arg(2));
             let count = if from.is_empty() { 0 } else { text.matches(&from).count() };
             if count.saturating_mul(to.len()).saturating_add(text.len()) > MAX_TEXT_BYTES {
                 return Err(string_too_long_error());
@@ -81,21 +85,27 @@ pub(super) fn call(function: Function, args: &[Value], dialect: Dialect) -> SqlR
                 Value::Text(text.replace(&from, &to).into())
             }
         }
-        Function::Round => {
-            rounded(&number(function, first, dialect)?, second, RoundingMode::Nearest, dialect)?
-        }
-        Function::Trunc => {
-            rounded(&number(function, first, dialect)?, second, RoundingMode::Zero, dialect)?
-        }
+        Function::Round => rounded(
+            &numeric_arg(function, first, dialect)?,
+            second,
+            RoundingMode::Nearest,
+            dialect,
+        )?,
+        Function::Trunc => rounded(
+            &numeric_arg(function, first, dialect)?,
+            second,
+            RoundingMode::TowardZero,
+            dialect,
+        )?,
         Function::Floor => {
-            rounded(&number(function, first, dialect)?, None, RoundingMode::Floor, dialect)?
+            rounded(&numeric_arg(function, first, dialect)?, None, RoundingMode::Floor, dialect)?
         }
         Function::Ceil => {
-            rounded(&number(function, first, dialect)?, None, RoundingMode::Ceiling, dialect)?
+            rounded(&numeric_arg(function, first, dialect)?, None, RoundingMode::Ceiling, dialect)?
         }
-        Function::Least | Function::Greatest => extreme(function, args, dialect),
+        Function::Least | Function::Greatest => least_or_greatest(function, args, dialect),
         Function::Sign => {
-            let number = number(function, first, dialect)?;
+            let number = numeric_arg(function, first, dialect)?;
             let is_nan = matches!(number, Value::Real(it) if it.is_nan());
             let sign = if is_nan { 0 } else { number.cmp(&Value::Integer(0)) as i64 };
             match number {
@@ -108,14 +118,14 @@ pub(super) fn call(function: Function, args: &[Value], dialect: Dialect) -> SqlR
             binary_op(BinaryOp::Modulo, first, second.unwrap_or(&Value::Null), dialect)?
         }
         Function::Position => {
-            let (text, part) = (text(0), text(1));
-            let pos = text.find(&part).map_or(0, |pos| text[..pos].chars().count() + 1);
+            let (text, substring) = (text_arg(0), text_arg(1));
+            let pos = text.find(&substring).map_or(0, |pos| text[..pos].chars().count() + 1);
             Value::Integer(pos as i64)
         }
         Function::Concat => {
             let mut result = String::new();
             for (pos, value) in args.iter().enumerate() {
-                result += if value.is_null() { String::new() } else { text(pos) }.as_str();
+                result += if value.is_null() { String::new() } else { text_arg(pos) }.as_str();
                 if result.len() > MAX_TEXT_BYTES {
                     return Err(string_too_long_error());
                 }
@@ -123,15 +133,15 @@ pub(super) fn call(function: Function, args: &[Value], dialect: Dialect) -> SqlR
             Value::Text(result.into())
         }
         Function::DatePart => {
-            Value::Real(extract_field(&text(0), second.unwrap_or(&Value::Null))?.to_f64())
+            Value::Real(extract_field(&text_arg(0), second.unwrap_or(&Value::Null))?.to_f64())
         }
         Function::Extract => {
-            Value::Numeric(extract_field(&text(0), second.unwrap_or(&Value::Null))?)
+            Value::Numeric(extract_field(&text_arg(0), second.unwrap_or(&Value::Null))?)
         }
-        Function::DateTrunc => date_trunc(&text(0), second.unwrap_or(&Value::Null))?,
+        Function::DateTrunc => date_trunc(&text_arg(0), second.unwrap_or(&Value::Null))?,
         Function::MakeDate => {
-            let part = |pos: usize| cast(&args[pos], Type::BigInt, dialect);
-            let (year, month, day) = (part(0)?, part(1)?, part(2)?);
+            let integer_arg = |pos: usize| cast(&args[pos], Type::BigInt, dialect);
+            let (year, month, day) = (integer_arg(0)?, integer_arg(1)?, integer_arg(2)?);
             let (year, month, day) =
                 (year.to_text(dialect), month.to_text(dialect), day.to_text(dialect));
             cast(&Value::Text(format!("{year:0>4}-{month}-{day}").into()), Type::Date, dialect)?
@@ -154,20 +164,23 @@ fn string_too_long_error() -> SqlError {
     SqlError::new(SqlState::ProgramLimitExceeded, message)
 }
 
-fn number(function: Function, value: &Value, dialect: Dialect) -> SqlResult<Value> {
+fn numeric_arg(function: Function, value: &Value, dialect: Dialect) -> SqlResult<Value> {
     match value {
         Value::Integer(_) | Value::Real(_) | Value::Numeric(_) => Ok(value.clone()),
         value if dialect.is_sqlite() => Ok(coerce_to_number(value)),
         value => {
-            let message =
-                format!("function {} requires a numeric argument, found \"{}\"", function.name(), value.to_text(dialect));
+            let message = format!(
+                "function {} requires a numeric argument, found \"{}\"",
+                function.name(),
+                value.to_text(dialect)
+            );
             Err(SqlError::new(SqlState::UndefinedFunction, message))
         }
     }
 }
 
 /// SQLite returns NULL if any argument is NULL; PostgreSQL ignores NULL arguments.
-fn extreme(function: Function, args: &[Value], dialect: Dialect) -> Value {
+fn least_or_greatest(function: Function, args: &[Value], dialect: Dialect) -> Value {
     if dialect.is_sqlite() && args.iter().any(Value::is_null) {
         return Value::Null;
     }
@@ -189,24 +202,28 @@ fn substr(text: &str, args: &[Value], dialect: Dialect) -> SqlResult<Value> {
             _ => Ok(None),
         }
     };
-    let (mut from, mut count) = (integer_arg(1)?.unwrap_or(1), integer_arg(2)?);
+    let (mut start, mut count) = (integer_arg(1)?.unwrap_or(1), integer_arg(2)?);
     if dialect.is_sqlite() {
         // A negative start counts from the end; a negative length goes backwards.
         let length = text.chars().count() as i64;
-        if from < 0 {
-            from = from.saturating_add(length + 1);
-        } else if from == 0 {
+        if start < 0 {
+            start = start.saturating_add(length + 1);
+        } else if start == 0 {
             count = count.map(|it| if it > 0 { it - 1 } else { it });
-            from = 1;
+            start = 1;
         }
-        if let Some(back) = count.filter(|it| *it < 0) {
-            (from, count) = (from.saturating_add(back), Some(back.saturating_neg()));
+        if let Some(negative_count) = count.filter(|it| *it < 0) {
+            (start, count) =
+                (start.saturating_add(negative_count), Some(negative_count.saturating_neg()));
         }
     } else if count.is_some_and(|it| it < 0) {
-        return Err(SqlError::new(SqlState::SubstringError, "negative substring length not allowed"));
+        return Err(SqlError::new(
+            SqlState::SubstringError,
+            "negative substring length not allowed",
+        ));
     }
-    let end = count.map_or(i64::MAX, |it| from.saturating_add(it));
-    let (skip, end) = (from.max(1) - 1, end.max(1) - 1);
+    let end = count.map_or(i64::MAX, |it| start.saturating_add(it));
+    let (skip, end) = (start.max(1) - 1, end.max(1) - 1);
     let count = usize::try_from(end - skip).unwrap_or(0);
     let skip = usize::try_from(skip).unwrap_or(usize::MAX);
     Ok(Value::Text(text.chars().skip(skip).take(count).collect::<String>().into()))

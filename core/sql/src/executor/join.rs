@@ -24,7 +24,7 @@ pub struct HashJoin {
     /// Equi-join keys as (left, right).
     pub keys: Vec<(PhysicalExpr, PhysicalExpr)>,
     /// Residual predicates on the joined row.
-    pub on: Vec<PhysicalExpr>,
+    pub residual: Vec<PhysicalExpr>,
     pub join_type: JoinType,
 }
 
@@ -33,15 +33,15 @@ pub(super) struct JoinHashTable {
     pub(super) rows: Vec<Row>,
     pub(super) keys: KeyInterner,
     /// First row per key ID. `next` chains rows with equal keys, up to `NO_ENTRY`.
-    pub(super) first: Vec<u32>,
+    pub(super) chain_heads: Vec<u32>,
     pub(super) next: Vec<u32>,
 }
 
 /// Sentinel for an absent row index or key ID. Also terminates a chain of rows.
-pub(super) const END: u32 = u32::MAX;
+pub(super) const NO_ENTRY: u32 = u32::MAX;
 
 impl Executor<'_> {
-    pub(super) fn join(&self, join: &HashJoin, visit: &mut RowSink<'_>) -> SqlResult<RowFlow> {
+    pub(super) fn join(&self, join: &HashJoin, sink: &mut RowSink<'_>) -> SqlResult<RowFlow> {
         let table = self.build_hash_table(&join.right, &join.keys)?;
         if table.rows.is_empty() && join.join_type == JoinType::Inner {
             return Ok(RowFlow::Continue);
@@ -54,7 +54,7 @@ impl Executor<'_> {
             joined.clear();
             joined.extend_from_slice(left.values);
             let mut pos = match table.rows.len() {
-                0 => END,
+                0 => NO_ENTRY,
                 _ if join.keys.is_empty() => 0,
                 _ => {
                     key.clear();
@@ -63,20 +63,20 @@ impl Executor<'_> {
                     }
                     let is_non_null = !key.iter().any(Value::is_null);
                     let key_id = if is_non_null { table.keys.find(&key) } else { None };
-                    key_id.map_or(END, |key_id| table.first[key_id])
+                    key_id.map_or(NO_ENTRY, |key_id| table.chain_heads[key_id])
                 }
             };
             let mut has_match = false;
-            while pos != END {
+            while pos != NO_ENTRY {
                 self.charge_rows(1)?;
                 joined.truncate(join.left_width);
                 joined.extend_from_slice(&table.rows[pos as usize]);
-                if self.satisfies(&join.on, &joined)? {
+                if self.satisfies(&join.residual, &joined)? {
                     has_match = true;
                     if let Some(matched) = matched.get_mut(pos as usize) {
                         *matched = true;
                     }
-                    if visit(RowRef::transient(&joined))? == RowFlow::Stop {
+                    if sink(RowRef::transient(&joined))? == RowFlow::Stop {
                         return Ok(RowFlow::Stop);
                     }
                 }
@@ -87,7 +87,7 @@ impl Executor<'_> {
             }
             joined.truncate(join.left_width);
             joined.resize(join.left_width + join.right_width, Value::Null);
-            visit(RowRef::transient(&joined))
+            sink(RowRef::transient(&joined))
         })?;
         if flow == RowFlow::Stop || join.join_type != JoinType::Full {
             return Ok(flow);
@@ -96,7 +96,7 @@ impl Executor<'_> {
             joined.clear();
             joined.resize(join.left_width, Value::Null);
             joined.extend_from_slice(row);
-            if visit(RowRef::transient(&joined))? == RowFlow::Stop {
+            if sink(RowRef::transient(&joined))? == RowFlow::Stop {
                 return Ok(RowFlow::Stop);
             }
         }
@@ -111,10 +111,10 @@ impl Executor<'_> {
     ) -> SqlResult<JoinHashTable> {
         let rows = self.collect_rows(source)?;
         let mut table = JoinHashTable {
-            next: vec![END; rows.len()],
+            next: vec![NO_ENTRY; rows.len()],
             rows,
             keys: KeyInterner::default(),
-            first: Vec::new(),
+            chain_heads: Vec::new(),
         };
         if keys.is_empty() {
             for pos in 1..table.rows.len() {
@@ -123,7 +123,7 @@ impl Executor<'_> {
             return Ok(table);
         }
         let mut key = Vec::with_capacity(keys.len());
-        let mut last: Vec<u32> = Vec::new();
+        let mut chain_tails: Vec<u32> = Vec::new();
         for (pos, row) in table.rows.iter().enumerate() {
             key.clear();
             for (_, expr) in keys {
@@ -135,11 +135,11 @@ impl Executor<'_> {
             }
             let (key_id, is_new) = table.keys.intern(&key);
             if is_new {
-                table.first.push(pos as u32);
-                last.push(pos as u32);
+                table.chain_heads.push(pos as u32);
+                chain_tails.push(pos as u32);
             } else {
-                table.next[last[key_id] as usize] = pos as u32;
-                last[key_id] = pos as u32;
+                table.next[chain_tails[key_id] as usize] = pos as u32;
+                chain_tails[key_id] = pos as u32;
             }
         }
         Ok(table)

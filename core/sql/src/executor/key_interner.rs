@@ -107,8 +107,8 @@ mod tests {
                 assert_eq!(keys.intern(&key), (id as usize, round == 0));
             }
         }
-        let real = [Value::Real(7.0), Value::text("a")];
-        assert_eq!(keys.find(&real), Some(7));
+        let float_key = [Value::Real(7.0), Value::text("a")];
+        assert_eq!(keys.find(&float_key), Some(7));
         assert_eq!(keys.find(&[Value::Real(7.5), Value::text("a")]), None);
         assert_eq!(keys.len(), 1_000);
     }

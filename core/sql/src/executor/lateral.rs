@@ -7,63 +7,71 @@ use crate::value::Value;
 use alloc::vec::Vec;
 
 impl Executor<'_> {
-    pub(super) fn lateral(
+    pub(super) fn execute_lateral(
         &self,
         input: &PhysicalPlan,
         query: &SubPlan,
-        width: usize,
-        outer: bool,
-        visit: &mut RowSink<'_>,
+        subquery_width: usize,
+        preserve_unmatched: bool,
+        sink: &mut RowSink<'_>,
     ) -> SqlResult<RowFlow> {
         let mut joined: Vec<Value> = Vec::new();
         self.execute(input, &mut |left| {
             let (mut is_unmatched, mut flow) = (true, RowFlow::Continue);
-            let mut join = |right: &[Value]| {
+            let mut emit_joined = |right: &[Value]| {
                 self.charge_rows(1)?;
                 is_unmatched = false;
                 joined.clear();
                 joined.extend_from_slice(left.values);
                 joined.extend_from_slice(right);
-                flow = visit(RowRef::transient(&joined))?;
+                flow = sink(RowRef::transient(&joined))?;
                 Ok(flow)
             };
             match query {
                 SubPlan::Materialized(stage) => {
                     for row in self.stage_output(*stage)?.rows() {
-                        if join(row)? == RowFlow::Stop {
+                        if emit_joined(row)? == RowFlow::Stop {
                             break;
                         }
                     }
                 }
-                SubPlan::Correlated(step, _) => {
+                SubPlan::Correlated { plan, .. } => {
                     let outer = OuterRow { row: left.values, parent: self.outer };
                     let executor = Executor { outer: Some(&outer), ..*self };
-                    executor.execute(step, &mut |row| join(row.values))?;
+                    executor.execute(plan, &mut |row| emit_joined(row.values))?;
                 }
             }
-            if !is_unmatched || !outer {
+            if !is_unmatched || !preserve_unmatched {
                 return Ok(flow);
             }
             joined.clear();
             joined.extend_from_slice(left.values);
-            joined.resize(left.values.len() + width, Value::Null);
-            visit(RowRef::transient(&joined))
+            joined.resize(left.values.len() + subquery_width, Value::Null);
+            sink(RowRef::transient(&joined))
         })
     }
 
     /// Start, stop and step; `None` if any is NULL.
     pub(super) fn series_bounds(&self, args: &[PhysicalExpr]) -> SqlResult<Option<[i64; 3]>> {
-        let mut numbers = [1; 3];
-        for (number, part) in numbers.iter_mut().zip(args) {
-            *number = match self.evaluate(part, &[])? {
+        let mut bounds = [1; 3];
+        for (number, arg) in bounds.iter_mut().zip(args) {
+            *number = match self.evaluate(arg, &[])? {
                 Value::Null => return Ok(None),
                 Value::Integer(number) => number,
-                _ => return Err(SqlError::new(SqlState::UndefinedFunction, "arguments of generate_series must be integers")),
+                _ => {
+                    return Err(SqlError::new(
+                        SqlState::UndefinedFunction,
+                        "arguments of generate_series must be integers",
+                    ));
+                }
             };
         }
-        if numbers[2] == 0 {
-            return Err(SqlError::new(SqlState::InvalidParameterValue, "step size cannot equal zero"));
+        if bounds[2] == 0 {
+            return Err(SqlError::new(
+                SqlState::InvalidParameterValue,
+                "step size cannot equal zero",
+            ));
         }
-        Ok(Some(numbers))
+        Ok(Some(bounds))
     }
 }

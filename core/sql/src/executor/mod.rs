@@ -58,13 +58,13 @@ pub enum ColumnSlot {
     /// Offset in the current row.
     Local(usize),
     /// A column of an enclosing query's row; depth 0 is the nearest.
-    Outer(usize, usize),
+    Outer { depth: usize, offset: usize },
 }
 
 #[derive(Clone, Debug, PartialEq)]
 pub enum SubPlan {
     /// Runs once per outer row and reads `outer_columns` of that row.
-    Correlated(Box<PhysicalPlan>, Box<[usize]>),
+    Correlated { plan: Box<PhysicalPlan>, outer_columns: Box<[usize]> },
     /// Index of the stage that computed the result.
     Materialized(usize),
 }
@@ -85,11 +85,24 @@ pub enum PhysicalPlan {
     Window(Box<Self>, Vec<PhysicalWindow>),
     /// `generate_series`: start, stop, step.
     Series(Vec<PhysicalExpr>),
-    Sort(Box<Self>, Vec<SortColumn>, Option<usize>),
-    Limit(Box<Self>, u64, Option<u64>),
+    Sort {
+        input: Box<Self>,
+        keys: Vec<SortColumn>,
+        limit: Option<usize>,
+    },
+    Limit {
+        input: Box<Self>,
+        offset: u64,
+        count: Option<u64>,
+    },
     Distinct(Box<Self>),
     DistinctOn(Box<Self>, Vec<usize>),
-    Lateral(Box<Self>, SubPlan, usize, bool),
+    Lateral {
+        input: Box<Self>,
+        subquery: SubPlan,
+        subquery_width: usize,
+        preserve_unmatched: bool,
+    },
     Set(SetOperator, Vec<Self>),
 }
 
@@ -140,17 +153,19 @@ pub struct Executor<'r> {
 const PROGRESS_INTERVAL_LOG2: u32 = 12;
 
 /// Charges `rows` to the caller's work budget. Fails if the statement has been canceled.
-pub fn report_progress(watch: BudgetRef, rows: u64) -> SqlResult<()> {
-    match watch.is_none_or(|watch| watch.charge(u32::try_from(rows).unwrap_or(u32::MAX))) {
+pub fn report_progress(budget: BudgetRef, rows: u64) -> SqlResult<()> {
+    match budget.is_none_or(|budget| budget.charge(u32::try_from(rows).unwrap_or(u32::MAX))) {
         true => Ok(()),
-        false => Err(SqlError::new(SqlState::QueryCanceled, "canceling statement due to user request")),
+        false => {
+            Err(SqlError::new(SqlState::QueryCanceled, "canceling statement due to user request"))
+        }
     }
 }
 
 /// Work and memory accounting for one statement on one node.
 #[derive(Clone, Debug)]
 pub struct ResourceMeter {
-    remaining: Cell<u64>,
+    remaining_rows: Cell<u64>,
     max_rows: u64,
     buffered_values: Cell<u64>,
     probe_tables: RefCell<probe::ProbeTables>,
@@ -169,7 +184,7 @@ impl ResourceMeter {
     #[must_use]
     pub fn resume(max_rows: u64, rows_processed: u64, buffered_values: u64) -> Self {
         Self {
-            remaining: Cell::new(max_rows.saturating_sub(rows_processed)),
+            remaining_rows: Cell::new(max_rows.saturating_sub(rows_processed)),
             max_rows,
             buffered_values: Cell::new(buffered_values),
             probe_tables: RefCell::default(),
@@ -179,8 +194,8 @@ impl ResourceMeter {
     }
 
     #[must_use]
-    pub fn with_watch(self, watch: BudgetRef) -> Self {
-        Self { budget: watch, ..self }
+    pub fn with_budget(self, budget: BudgetRef) -> Self {
+        Self { budget: budget, ..self }
     }
 
     #[must_use]
@@ -190,7 +205,7 @@ impl ResourceMeter {
 
     #[must_use]
     pub fn rows_processed(&self) -> u64 {
-        self.max_rows - self.remaining.get()
+        self.max_rows - self.remaining_rows.get()
     }
 }
 
@@ -202,9 +217,9 @@ pub struct OuterRow<'r> {
 
 impl Executor<'_> {
     fn charge_rows(&self, rows: usize) -> SqlResult<()> {
-        match self.meter.remaining.get().checked_sub(rows as u64) {
+        match self.meter.remaining_rows.get().checked_sub(rows as u64) {
             Some(remaining) => {
-                let before = self.meter.remaining.replace(remaining);
+                let before = self.meter.remaining_rows.replace(remaining);
                 // The high bits differ only if a progress interval boundary was crossed.
                 if (before ^ remaining) >> PROGRESS_INTERVAL_LOG2 == 0 {
                     Ok(())
@@ -213,7 +228,7 @@ impl Executor<'_> {
                 }
             }
             None => {
-                self.meter.remaining.set(0);
+                self.meter.remaining_rows.set(0);
                 Err(self.row_limit_error())
             }
         }
@@ -233,7 +248,8 @@ impl Executor<'_> {
             "statement exceeded the work limit of {} rows on one node",
             self.meter.max_rows
         );
-        SqlError::new(SqlState::ConfigurationLimitExceeded, message).hint("check for a missing join condition")
+        SqlError::new(SqlState::ConfigurationLimitExceeded, message)
+            .hint("check for a missing join condition")
     }
 
     fn charge_memory(&self, values: usize) -> SqlResult<()> {
@@ -249,25 +265,25 @@ impl Executor<'_> {
         Ok(())
     }
 
-    pub fn collect_rows(&self, step: &PhysicalPlan) -> SqlResult<Vec<Row>> {
-        self.check_cross_join(step)?;
+    pub fn collect_rows(&self, plan: &PhysicalPlan) -> SqlResult<Vec<Row>> {
+        self.check_cross_join(plan)?;
         let mut rows = Vec::new();
         let mut collect_batches = || {
             let mut scratch = Vec::new();
-            self.for_each_batch(step, &batch::materialized_columns(step), &mut |batch| {
+            self.for_each_batch(plan, &batch::materialized_columns(plan), &mut |batch| {
                 self.charge_memory(batch.len * batch.width())?;
                 rows.extend((0..batch.len).map(|pos| batch.row(pos, &mut scratch).materialize()));
                 Ok(())
             })
         };
-        if batch::has_join(step)
-            && self.is_vectorizable(step)
+        if batch::has_join(plan)
+            && self.is_vectorizable(plan)
             && self.try_vectorized(&mut collect_batches)
         {
             return Ok(rows);
         }
         rows.clear();
-        self.execute(step, &mut |row| {
+        self.execute(plan, &mut |row| {
             self.charge_memory(row.values.len())?;
             rows.push(row.materialize());
             Ok(RowFlow::Continue)
@@ -275,8 +291,8 @@ impl Executor<'_> {
         Ok(rows)
     }
 
-    pub fn execute(&self, step: &PhysicalPlan, sink: &mut RowSink<'_>) -> SqlResult<RowFlow> {
-        match step {
+    pub fn execute(&self, plan: &PhysicalPlan, sink: &mut RowSink<'_>) -> SqlResult<RowFlow> {
+        match plan {
             PhysicalPlan::Values(rows) => {
                 let mut row = Vec::new();
                 for exprs in rows {
@@ -333,34 +349,34 @@ impl Executor<'_> {
             }
             PhysicalPlan::Probe(probe) => self.probe(probe, sink),
             PhysicalPlan::Join(join) => self.join(join, sink),
-            PhysicalPlan::Aggregate(group) => self.group(group, sink),
-            PhysicalPlan::Window(input, windows) => self.windows(input, windows, sink),
-            PhysicalPlan::Series(parts) => {
-                let Some([from, to, by]) = self.series_bounds(parts)? else {
+            PhysicalPlan::Aggregate(aggregate) => self.execute_aggregate(aggregate, sink),
+            PhysicalPlan::Window(input, windows) => self.execute_windows(input, windows, sink),
+            PhysicalPlan::Series(args) => {
+                let Some([start, stop, increment]) = self.series_bounds(args)? else {
                     return Ok(RowFlow::Continue);
                 };
-                let mut next = Some(from);
+                let mut next = Some(start);
                 while let Some(number) =
-                    next.filter(|it| if by > 0 { *it <= to } else { *it >= to })
+                    next.filter(|it| if increment > 0 { *it <= stop } else { *it >= stop })
                 {
                     self.charge_rows(1)?;
                     if sink(RowRef::transient(&[Value::Integer(number)]))? == RowFlow::Stop {
                         return Ok(RowFlow::Stop);
                     }
-                    next = number.checked_add(by);
+                    next = number.checked_add(increment);
                 }
                 Ok(RowFlow::Continue)
             }
-            PhysicalPlan::Sort(input, keys, limit) => self.sort(input, keys, *limit, sink),
-            PhysicalPlan::Limit(input, skip, count) => {
-                let (mut skip, mut remaining) = (*skip, count.unwrap_or(u64::MAX));
+            PhysicalPlan::Sort { input, keys, limit } => self.sort(input, keys, *limit, sink),
+            PhysicalPlan::Limit { input, offset, count } => {
+                let (mut offset, mut remaining) = (*offset, count.unwrap_or(u64::MAX));
                 if remaining == 0 {
                     return Ok(RowFlow::Continue);
                 }
                 let mut stopped = false;
                 self.execute(input, &mut |row| {
-                    if skip > 0 {
-                        skip -= 1;
+                    if offset > 0 {
+                        offset -= 1;
                         return Ok(RowFlow::Continue);
                     }
                     remaining -= 1;
@@ -393,9 +409,12 @@ impl Executor<'_> {
                     sink(row)
                 })
             }
-            PhysicalPlan::Lateral(input, query, width, outer) => {
-                self.lateral(input, query, *width, *outer, sink)
-            }
+            PhysicalPlan::Lateral {
+                input,
+                subquery: query,
+                subquery_width: width,
+                preserve_unmatched: outer,
+            } => self.execute_lateral(input, query, *width, *outer, sink),
             PhysicalPlan::Set(operator, inputs) => self.set_operation(*operator, inputs, sink),
         }
     }
@@ -411,13 +430,21 @@ impl Executor<'_> {
 
     fn stage_output(&self, stage: usize) -> SqlResult<&StageOutput> {
         let stage_output = self.stage_outputs.get(stage).and_then(Option::as_deref);
-        stage_output.ok_or_else(|| SqlError::new(SqlState::InternalError, format!("output of stage {stage} is not available on this node")))
+        stage_output.ok_or_else(|| {
+            SqlError::new(
+                SqlState::InternalError,
+                format!("output of stage {stage} is not available on this node"),
+            )
+        })
     }
 
     fn scan(&self, table: &str, access: &AccessPath, sink: &mut RowSink<'_>) -> SqlResult<RowFlow> {
-        let part = self.store.and_then(|store| store.partition(table));
-        let Some(part) = part else {
-            return Err(SqlError::new(SqlState::UndefinedTable, format!("relation \"{table}\" does not exist on this node")));
+        let partition = self.store.and_then(|store| store.partition(table));
+        let Some(partition) = partition else {
+            return Err(SqlError::new(
+                SqlState::UndefinedTable,
+                format!("relation \"{table}\" does not exist on this node"),
+            ));
         };
         let mut emit = |row: &Row| {
             self.charge_rows(1)?;
@@ -428,22 +455,22 @@ impl Executor<'_> {
             for row in self.stage_output(*stage)?.rows() {
                 let key: Vec<Value> = positions.iter().map(|pos| row[*pos].clone()).collect();
                 if seen.intern(&key).1
-                    && part.scan_index(*index, &key, None, None, &mut emit)? == RowFlow::Stop
+                    && partition.scan_index(*index, &key, None, None, &mut emit)? == RowFlow::Stop
                 {
                     return Ok(RowFlow::Stop);
                 }
             }
             return Ok(RowFlow::Continue);
         }
-        let AccessPath::Index(index, ranges) = access else {
-            return part.scan(&mut emit);
+        let AccessPath::Index { index, ranges } = access else {
+            return partition.scan(&mut emit);
         };
         for range in ranges {
             let evaluate_all = |exprs: &[PhysicalExpr]| -> SqlResult<Vec<Value>> {
                 exprs.iter().map(|expr| self.evaluate(expr, &[])).collect()
             };
             let (equal, low, high) = (
-                evaluate_all(&range.equal)?,
+                evaluate_all(&range.prefix)?,
                 evaluate_all(&range.low)?,
                 evaluate_all(&range.high)?,
             );
@@ -451,7 +478,7 @@ impl Executor<'_> {
             if equal.iter().chain(&low).chain(&high).any(Value::is_null) {
                 continue;
             }
-            if part.scan_index(*index, &equal, low.first(), high.first(), &mut emit)?
+            if partition.scan_index(*index, &equal, low.first(), high.first(), &mut emit)?
                 == RowFlow::Stop
             {
                 return Ok(RowFlow::Stop);

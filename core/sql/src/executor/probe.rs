@@ -1,7 +1,7 @@
 //! Hash lookups for correlated subqueries. The subquery's input is hashed once and probed for
 //! each outer row, instead of being rescanned.
 
-use super::join::{END, JoinHashTable};
+use super::join::{JoinHashTable, NO_ENTRY};
 use super::vectorized_join::JoinIndex;
 use super::{
     ColumnSlot, ColumnVector, Executor, PhysicalExpr, PhysicalPlan, RowFlow, RowRef, RowSink,
@@ -39,12 +39,12 @@ impl SubqueryProbe {
             let Expr::Compare(Comparison::Equal, operands) = condition else { return None };
             match &**operands {
                 (
-                    outer @ Expr::Column(ColumnSlot::Outer(..)),
+                    outer @ Expr::Column(ColumnSlot::Outer { .. }),
                     local @ Expr::Column(ColumnSlot::Local(_)),
                 )
                 | (
                     local @ Expr::Column(ColumnSlot::Local(_)),
-                    outer @ Expr::Column(ColumnSlot::Outer(..)),
+                    outer @ Expr::Column(ColumnSlot::Outer { .. }),
                 ) => Some((outer.clone(), local.clone())),
                 _ => None,
             }
@@ -62,14 +62,14 @@ impl Executor<'_> {
     pub(super) fn probe(
         &self,
         probe: &Rc<SubqueryProbe>,
-        visit: &mut RowSink<'_>,
+        sink: &mut RowSink<'_>,
     ) -> SqlResult<RowFlow> {
         let (table_index, tables) = (self.ensure_probe_table(probe)?, &self.meter.probe_tables);
         let key = probe.keys.iter().map(|(outer, _)| self.evaluate(outer, &[]));
         let key = key.collect::<SqlResult<Vec<_>>>()?;
         let mut pos = match &mut tables.borrow_mut()[table_index].1 {
             ProbeTable::Rows(table) => {
-                table.keys.find(&key).map_or(END, |number| table.first[number])
+                table.keys.find(&key).map_or(NO_ENTRY, |key_id| table.chain_heads[key_id])
             }
             ProbeTable::Chunks(index, _) => {
                 let vectors: Vec<_> =
@@ -78,23 +78,23 @@ impl Executor<'_> {
             }
         };
         let chunks = self.chunks(&probe.input).unwrap_or_default();
-        while pos != END {
+        while pos != NO_ENTRY {
             self.charge_rows(1)?;
             // Release the borrow before emitting: the sink may build another table.
-            let (number, guard) = (pos as usize, tables.borrow());
+            let (row_index, guard) = (pos as usize, tables.borrow());
             let is_stopped = match &guard[table_index].1 {
                 ProbeTable::Rows(table) => {
-                    let row = Rc::clone(&table.rows[number]);
-                    pos = table.next[number];
+                    let row = Rc::clone(&table.rows[row_index]);
+                    pos = table.next[row_index];
                     drop(guard);
-                    visit(RowRef::shared(&row))?
+                    sink(RowRef::shared(&row))?
                 }
                 ProbeTable::Chunks(index, offsets) => {
-                    let chunk = offsets.partition_point(|it| *it <= number) - 1;
-                    let row = &chunks[chunk].rows[number - offsets[chunk]];
-                    pos = index.next[number];
+                    let chunk = offsets.partition_point(|it| *it <= row_index) - 1;
+                    let row = &chunks[chunk].rows[row_index - offsets[chunk]];
+                    pos = index.next[row_index];
                     drop(guard);
-                    visit(RowRef::shared(row))?
+                    sink(RowRef::shared(row))?
                 }
             } == RowFlow::Stop;
             if is_stopped {

@@ -22,7 +22,10 @@ pub(super) fn uniform(args: &[Value]) -> SqlResult<Value> {
             let offset = (u128::from(rng(args).next_u64()) * count) >> 64;
             Ok(Value::Integer(low.wrapping_add_unsigned(offset as u64)))
         }
-        _ => Err(SqlError::new(SqlState::InvalidParameterValue, "uniform(seed, low, high) requires integer bounds with low <= high")),
+        _ => Err(SqlError::new(
+            SqlState::InvalidParameterValue,
+            "uniform(seed, low, high) requires integer bounds with low <= high",
+        )),
     }
 }
 
@@ -35,21 +38,25 @@ pub(super) fn zipf(args: &[Value]) -> SqlResult<Value> {
     let (Some(&Value::Integer(count @ 1..)), Some(Ok(Value::Real(skew @ 0.0..=4.0)))) =
         (args.get(1), skew)
     else {
-        return Err(SqlError::new(SqlState::InvalidParameterValue, "zipf(seed, count, skew) requires count >= 1 and skew between 0 and 4"));
+        return Err(SqlError::new(
+            SqlState::InvalidParameterValue,
+            "zipf(seed, count, skew) requires count >= 1 and skew between 0 and 4",
+        ));
     };
-    let (mut rng, one) = (rng(args), ONE as f64);
-    let ratio = exp2(((1.0 - skew) * one) as i64) as f64 / one;
-    let weights = core::iter::successors(Some(1.0), |it| Some(it * ratio));
-    let total: f64 = weights.clone().take(count.ilog2() as usize + 1).sum();
+    let (mut rng, fixed_point_scale) = (rng(args), ONE as f64);
+    let ratio = exp2(((1.0 - skew) * fixed_point_scale) as i64) as f64 / fixed_point_scale;
+    let bucket_weights = core::iter::successors(Some(1.0), |it| Some(it * ratio));
+    let total: f64 = bucket_weights.clone().take(count.ilog2() as usize + 1).sum();
     loop {
-        let mut remaining = total * rng.below(ONE) as f64 / one;
-        let passed = weights.clone().take(count.ilog2() as usize).take_while(|weight| {
-            remaining -= weight;
-            remaining >= 0.0
-        });
-        let first = 1_u64 << passed.count();
-        let rank = first + rng.below(first);
-        let acceptance = exp2((-skew * (log2(rank) - log2(first)) as f64) as i64);
+        let mut remaining = total * rng.below(ONE) as f64 / fixed_point_scale;
+        let skipped_buckets =
+            bucket_weights.clone().take(count.ilog2() as usize).take_while(|weight| {
+                remaining -= weight;
+                remaining >= 0.0
+            });
+        let bucket_start = 1_u64 << skipped_buckets.count();
+        let rank = bucket_start + rng.below(bucket_start);
+        let acceptance = exp2((-skew * (log2(rank) - log2(bucket_start)) as f64) as i64);
         if rank <= count as u64 && rng.below(ONE) < acceptance {
             return Ok(Value::Integer(rank as i64));
         }

@@ -10,7 +10,7 @@ impl Executor<'_> {
         &self,
         operator: SetOperator,
         inputs: &[PhysicalPlan],
-        visit: &mut RowSink<'_>,
+        sink: &mut RowSink<'_>,
     ) -> SqlResult<RowFlow> {
         let Some((first, rest)) = inputs.split_first() else { return Ok(RowFlow::Continue) };
         match operator.kind {
@@ -24,7 +24,7 @@ impl Executor<'_> {
                             }
                             self.charge_memory(row.values.len())?;
                         }
-                        visit(row)
+                        sink(row)
                     })?;
                     if flow == RowFlow::Stop {
                         return Ok(RowFlow::Stop);
@@ -68,7 +68,7 @@ impl Executor<'_> {
                 }
                 for (id, multiplicity) in multiplicity.iter().enumerate() {
                     for _ in 0..*multiplicity {
-                        if visit(super::RowRef::transient(keys.key(id)))? == RowFlow::Stop {
+                        if sink(super::RowRef::transient(keys.key(id)))? == RowFlow::Stop {
                             return Ok(RowFlow::Stop);
                         }
                     }

@@ -26,12 +26,17 @@ impl Sketch {
     }
 
     /// The shorter of a dense and a sparse (16-bit index, rank) encoding.
-    pub(super) fn partial(&self) -> Value {
-        let set = self.0.registers().iter().enumerate().filter(|(_, rank)| **rank > 0);
-        if set.clone().count() * SPARSE_ENTRY_BYTES >= REGISTERS {
+    pub(super) fn partial_state(&self) -> Value {
+        let nonzero_registers =
+            self.0.registers().iter().enumerate().filter(|(_, rank)| **rank > 0);
+        if nonzero_registers.clone().count() * SPARSE_ENTRY_BYTES >= REGISTERS {
             return Value::Bytes(self.0.registers().into());
         }
-        Value::Bytes(set.flat_map(|(pos, rank)| [(pos >> 8) as u8, pos as u8, *rank]).collect())
+        Value::Bytes(
+            nonzero_registers
+                .flat_map(|(pos, rank)| [(pos >> 8) as u8, pos as u8, *rank])
+                .collect(),
+        )
     }
 
     pub(super) fn merge(&mut self, partial: &Value) {
@@ -42,8 +47,8 @@ impl Sketch {
                 .enumerate()
                 .for_each(|(pos, rank)| self.0.merge_register(pos, *rank));
         }
-        for set in bytes.chunks_exact(SPARSE_ENTRY_BYTES) {
-            self.0.merge_register(usize::from(set[0]) << 8 | usize::from(set[1]), set[2]);
+        for entry in bytes.chunks_exact(SPARSE_ENTRY_BYTES) {
+            self.0.merge_register(usize::from(entry[0]) << 8 | usize::from(entry[1]), entry[2]);
         }
     }
 

@@ -53,14 +53,14 @@ const MIN_TOP_K_BUFFER_ROWS: usize = 32;
 
 /// Splits rows into sorted runs: at most one per presorted shard.
 fn sorted_runs<'r>(rows: &'r [Row], keys: &[SortColumn]) -> Option<Vec<&'r [Row]>> {
-    let (mut runs, mut from) = (Vec::new(), 0);
+    let (mut runs, mut run_start) = (Vec::new(), 0);
     for pos in 1..=rows.len() {
         if pos == rows.len() || compare(&rows[pos], &rows[pos - 1], keys).is_lt() {
             if runs.len() == MAX_RUNS {
                 return None;
             }
-            runs.push(&rows[from..pos]);
-            from = pos;
+            runs.push(&rows[run_start..pos]);
+            run_start = pos;
         }
     }
     Some(runs)
@@ -71,20 +71,20 @@ fn merge(
     mut runs: Vec<&[Row]>,
     keys: &[SortColumn],
     limit: usize,
-    visit: &mut RowSink<'_>,
+    sink: &mut RowSink<'_>,
 ) -> SqlResult<RowFlow> {
     for _ in 0..limit {
-        let mut first: Option<(usize, &Row)> = None;
+        let mut smallest: Option<(usize, &Row)> = None;
         for (pos, run) in runs.iter().enumerate() {
             if let Some(row) = run.first()
-                && first.is_none_or(|(_, best)| compare(row, best, keys).is_lt())
+                && smallest.is_none_or(|(_, best)| compare(row, best, keys).is_lt())
             {
-                first = Some((pos, row));
+                smallest = Some((pos, row));
             }
         }
-        let Some((pos, row)) = first else { break };
+        let Some((pos, row)) = smallest else { break };
         runs[pos] = &runs[pos][1..];
-        if visit(RowRef::shared(row))? == RowFlow::Stop {
+        if sink(RowRef::shared(row))? == RowFlow::Stop {
             return Ok(RowFlow::Stop);
         }
     }
@@ -108,7 +108,7 @@ impl<'k> TopK<'k> {
     }
 
     /// First sort key of the cutoff row.
-    pub(super) fn bound(&self) -> Option<&Value> {
+    pub(super) fn cutoff_key(&self) -> Option<&Value> {
         self.cutoff.as_ref()?.get(self.keys.first()?.pos)
     }
 
@@ -118,7 +118,9 @@ impl<'k> TopK<'k> {
             return Ok(());
         }
         // Amortize sorting by letting the buffer reach twice the limit.
-        let capacity = self.limit.map_or(usize::MAX, |limit| limit.saturating_mul(2).max(MIN_TOP_K_BUFFER_ROWS));
+        let capacity = self
+            .limit
+            .map_or(usize::MAX, |limit| limit.saturating_mul(2).max(MIN_TOP_K_BUFFER_ROWS));
         if self.rows.len() >= capacity {
             sort_rows(&mut self.rows, self.keys);
             self.rows.truncate(self.limit.unwrap_or(usize::MAX));
@@ -139,14 +141,14 @@ impl Executor<'_> {
         input: &PhysicalPlan,
         keys: &[SortColumn],
         limit: Option<usize>,
-        visit: &mut RowSink<'_>,
+        sink: &mut RowSink<'_>,
     ) -> SqlResult<RowFlow> {
         self.check_cross_join(input)?;
         if let (PhysicalPlan::StageOutput(stage), Some(limit)) = (input, limit) {
             let rows = self.stage_output(*stage)?.rows();
             if let Some(runs) = sorted_runs(rows, keys) {
                 self.charge_rows(rows.len())?;
-                return merge(runs, keys, limit, visit);
+                return merge(runs, keys, limit, sink);
             }
         }
         let mut top_k = TopK::new(keys, limit);
@@ -159,7 +161,7 @@ impl Executor<'_> {
         }
         sort_rows(&mut top_k.rows, keys);
         for (_, row) in top_k.rows.iter().take(limit.unwrap_or(usize::MAX)) {
-            if visit(RowRef::shared(row))? == RowFlow::Stop {
+            if sink(RowRef::shared(row))? == RowFlow::Stop {
                 return Ok(RowFlow::Stop);
             }
         }

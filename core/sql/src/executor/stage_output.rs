@@ -25,14 +25,14 @@ pub struct StageOutput {
     /// Partial aggregates, read only by the final aggregate.
     pub(super) blocks: Vec<RowBlock>,
     /// Distinct values of the first column, and whether it contains NULL.
-    set: Option<(KeyInterner, bool)>,
+    hash_set: Option<(KeyInterner, bool)>,
 }
 
 impl StageOutput {
     /// `builds_hash_set` hashes the first column for IN.
     #[must_use]
-    pub fn new(rows: Vec<Row>, is_set: bool) -> Self {
-        let set = is_set.then(|| {
+    pub fn new(rows: Vec<Row>, builds_hash_set: bool) -> Self {
+        let hash_set = builds_hash_set.then(|| {
             let mut keys = KeyInterner::default();
             let mut has_null = false;
             for value in rows.iter().filter_map(|row| row.first()) {
@@ -43,7 +43,7 @@ impl StageOutput {
             }
             (keys, has_null)
         });
-        Self { rows, blocks: Vec::new(), set }
+        Self { rows, blocks: Vec::new(), hash_set }
     }
 
     #[must_use]
@@ -58,8 +58,8 @@ impl StageOutput {
     }
 
     #[must_use]
-    pub fn is_set(&self) -> bool {
-        self.set.is_some()
+    pub fn has_hash_set(&self) -> bool {
+        self.hash_set.is_some()
     }
 
     /// SQL IN on the first column; `None` is UNKNOWN.
@@ -71,15 +71,15 @@ impl StageOutput {
         if value.is_null() {
             return None;
         }
-        match &self.set {
+        match &self.hash_set {
             Some((keys, _)) if keys.find(core::slice::from_ref(value)).is_some() => Some(true),
             Some((_, has_null)) => (!has_null).then_some(false),
             None => {
-                let mut firsts = self.rows.iter().filter_map(|row| row.first());
-                if firsts.clone().any(|it| it == value) {
+                let mut first_column = self.rows.iter().filter_map(|row| row.first());
+                if first_column.clone().any(|it| it == value) {
                     return Some(true);
                 }
-                (!firsts.any(Value::is_null)).then_some(false)
+                (!first_column.any(Value::is_null)).then_some(false)
             }
         }
     }

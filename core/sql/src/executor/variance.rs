@@ -15,18 +15,18 @@ const GUARD_DIGITS: i64 = 12;
 pub(super) struct Moments {
     count: i64,
     /// The sum, and the sum of squares.
-    exact: (Decimal, Decimal),
+    decimal_sums: (Decimal, Decimal),
     /// The mean, and the sum of squared distances from it.
-    real: Option<(f64, f64)>,
+    float_moments: Option<(f64, f64)>,
 }
 
-fn multiply(one: &Decimal, other: &Decimal) -> SqlResult<Decimal> {
-    Decimal::binary_op(BinaryOp::Multiply, one, other)
+fn multiply(left: &Decimal, right: &Decimal) -> SqlResult<Decimal> {
+    Decimal::binary_op(BinaryOp::Multiply, left, right)
 }
 
 impl Moments {
     pub(super) fn new() -> Self {
-        Self { count: 0, exact: (Decimal::from(0), Decimal::from(0)), real: None }
+        Self { count: 0, decimal_sums: (Decimal::from(0), Decimal::from(0)), float_moments: None }
     }
 
     pub(super) fn add(&mut self, value: Value) -> SqlResult<()> {
@@ -38,9 +38,9 @@ impl Moments {
         self.merge(&[Value::Integer(1), value, square])
     }
 
-    pub(super) fn partial(&self) -> [Value; 3] {
-        let (count, (sum, squares)) = (Value::Integer(self.count), self.exact.clone());
-        match self.real {
+    pub(super) fn partial_state(&self) -> [Value; 3] {
+        let (count, (sum, squares)) = (Value::Integer(self.count), self.decimal_sums.clone());
+        match self.float_moments {
             Some((mean, squares)) => [count, Value::Real(mean), Value::Real(squares)],
             None => [count, Value::Numeric(sum), Value::Numeric(squares)],
         }
@@ -49,31 +49,39 @@ impl Moments {
     pub(super) fn merge(&mut self, partial: &[Value]) -> SqlResult<()> {
         match partial {
             [Value::Integer(count), Value::Numeric(sum), Value::Numeric(squares)] => {
-                self.exact = (self.exact.0.try_add(sum)?, self.exact.1.try_add(squares)?);
+                self.decimal_sums =
+                    (self.decimal_sums.0.try_add(sum)?, self.decimal_sums.1.try_add(squares)?);
                 self.count += count;
             }
             [Value::Integer(count), Value::Real(mean), Value::Real(squares)] => {
-                let (running_mean, squared_deviations) = self.real.get_or_insert((*mean, 0.0));
-                let (delta, weight) = (mean - *running_mean, *count as f64 / (self.count + count) as f64);
+                let (running_mean, squared_deviations) =
+                    self.float_moments.get_or_insert((*mean, 0.0));
+                let (delta, weight) =
+                    (mean - *running_mean, *count as f64 / (self.count + count) as f64);
                 *running_mean += delta * weight;
                 *squared_deviations += squares + delta * delta * weight * self.count as f64;
                 self.count += count;
             }
-            _ => return Err(SqlError::new(SqlState::UndefinedFunction, "variance and stddev require a numeric argument")),
+            _ => {
+                return Err(SqlError::new(
+                    SqlState::UndefinedFunction,
+                    "variance and stddev require a numeric argument",
+                ));
+            }
         }
         Ok(())
     }
 
-    pub(super) fn result(&self, sample: bool, root: bool) -> SqlResult<Value> {
+    pub(super) fn result(&self, sample: bool, stddev: bool) -> SqlResult<Value> {
         let degrees_of_freedom = self.count - i64::from(sample);
         if degrees_of_freedom <= 0 {
             return Ok(Value::Null);
         }
-        if let Some((_, squares)) = self.real {
+        if let Some((_, squares)) = self.float_moments {
             let variance = squares / degrees_of_freedom as f64;
-            return Ok(Value::Real(if root { sqrt_f64(variance) } else { variance }));
+            return Ok(Value::Real(if stddev { sqrt_f64(variance) } else { variance }));
         }
-        let (count, (sum, squares)) = (Decimal::from(self.count), &self.exact);
+        let (count, (sum, squares)) = (Decimal::from(self.count), &self.decimal_sums);
         let numerator = multiply(&count, squares)?.try_add(&multiply(sum, sum)?.negated())?;
         if numerator.is_zero() {
             return Ok(Value::Numeric(Decimal::from(0)));
@@ -83,7 +91,7 @@ impl Moments {
             &numerator,
             &multiply(&count, &degrees_of_freedom.into())?,
         )?;
-        Ok(Value::Numeric(if root { sqrt_decimal(&variance)? } else { variance }))
+        Ok(Value::Numeric(if stddev { sqrt_decimal(&variance)? } else { variance }))
     }
 }
 
@@ -105,7 +113,8 @@ fn sqrt_f64(square: f64) -> f64 {
 /// Newton's method, rounded to the scale of the input.
 fn sqrt_decimal(square: &Decimal) -> SqlResult<Decimal> {
     let (scale, half) = (square.scale() as i64, Decimal::new(5, 1)?);
-    let mut root = square.try_add(&Decimal::from(1))?.rounded(scale + GUARD_DIGITS, RoundingMode::Nearest)?;
+    let mut root =
+        square.try_add(&Decimal::from(1))?.rounded(scale + GUARD_DIGITS, RoundingMode::Nearest)?;
     loop {
         let sum = Decimal::binary_op(BinaryOp::Divide, square, &root)?.try_add(&root)?;
         let next = multiply(&sum, &half)?.rounded(scale + GUARD_DIGITS, RoundingMode::Nearest)?;

@@ -25,7 +25,7 @@ fn encode_truth(truth: Option<bool>) -> u8 {
 
 impl PrimitiveVector<'_> {
     /// The values and an index mask, which broadcasts a single value to all rows.
-    fn masked(&self) -> (&[i64], usize) {
+    fn values_and_index_mask(&self) -> (&[i64], usize) {
         (&self.values, if self.values.len() == 1 { 0 } else { usize::MAX })
     }
 
@@ -42,25 +42,25 @@ impl PrimitiveVector<'_> {
         if self.data_type == other.data_type {
             return (self.data_type != PrimitiveType::Real).then_some(());
         }
-        let (scale, other) = (self.scale()?, other.scale()?);
-        if scale <= other {
-            let factor = 10_i64.checked_pow((other - scale).into())?;
+        let (scale, other_scale) = (self.scale()?, other.scale()?);
+        if scale <= other_scale {
+            let factor = 10_i64.checked_pow((other_scale - scale).into())?;
             self.max_abs =
                 self.max_abs.checked_mul(factor as u64).filter(|it| *it <= i64::MAX as u64)?;
             self.values.to_mut().iter_mut().for_each(|it| *it = it.wrapping_mul(factor));
-            self.data_type = PrimitiveType::Decimal(other);
+            self.data_type = PrimitiveType::Decimal(other_scale);
         }
         Some(())
     }
 
     /// Adds, subtracts or multiplies; `None` if overflow is possible.
-    fn operate(
+    fn apply_arithmetic(
         mut self,
-        infix: BinaryOp,
+        op: BinaryOp,
         mut other: PrimitiveVector<'_>,
     ) -> Option<PrimitiveVector<'static>> {
         let scale = self.scale()? + other.scale()?;
-        let (unit, max_abs) = match infix {
+        let (data_type, max_abs) = match op {
             BinaryOp::Multiply if scale < PRODUCT_SCALE_LIMIT => {
                 let is_integer = (self.data_type, other.data_type)
                     == (PrimitiveType::Integer, PrimitiveType::Integer);
@@ -77,24 +77,25 @@ impl PrimitiveVector<'_> {
             _ => return None,
         };
         i64::try_from(max_abs).ok()?;
-        let ((lhs, one), (rhs, next)) = (self.masked(), other.masked());
+        let ((lhs, lhs_mask), (rhs, rhs_mask)) =
+            (self.values_and_index_mask(), other.values_and_index_mask());
         let len = lhs.len().max(rhs.len());
         let mut values = vec![0; len];
         let out = &mut values[..];
-        if infix == BinaryOp::Multiply {
+        if op == BinaryOp::Multiply {
             for pos in 0..len {
-                out[pos] = lhs[pos & one].wrapping_mul(rhs[pos & next]);
+                out[pos] = lhs[pos & lhs_mask].wrapping_mul(rhs[pos & rhs_mask]);
             }
         } else {
-            let sign = if infix == BinaryOp::Add { 1 } else { -1 };
+            let sign = if op == BinaryOp::Add { 1 } else { -1 };
             for pos in 0..len {
-                out[pos] = lhs[pos & one].wrapping_add(rhs[pos & next].wrapping_mul(sign));
+                out[pos] = lhs[pos & lhs_mask].wrapping_add(rhs[pos & rhs_mask].wrapping_mul(sign));
             }
         }
         let len = self.nulls.len().max(other.nulls.len());
         let nulls = (0..len).map(|pos| is_null(&self.nulls, pos) || is_null(&other.nulls, pos));
         Some(PrimitiveVector {
-            data_type: unit,
+            data_type: data_type,
             max_abs,
             values: values.into(),
             nulls: nulls.collect(),
@@ -110,19 +111,23 @@ impl PrimitiveVector<'_> {
         other.align_scale(&self)?;
         self.align_scale(&other)?;
         let holds = |order| encode_truth(Some(op.holds(order)));
-        let table = [holds(Ordering::Less), holds(Ordering::Equal), holds(Ordering::Greater)];
-        let ((lhs, one), (rhs, next)) = (self.masked(), other.masked());
+        let truth_by_ordering =
+            [holds(Ordering::Less), holds(Ordering::Equal), holds(Ordering::Greater)];
+        let ((lhs, lhs_mask), (rhs, rhs_mask)) =
+            (self.values_and_index_mask(), other.values_and_index_mask());
         let mut truths = vec![UNKNOWN; len];
         let out = &mut truths[..];
-        if next == 0 && lhs.len() == len {
-            let other = rhs[0];
+        if rhs_mask == 0 && lhs.len() == len {
+            let constant = rhs[0];
             for pos in 0..len {
-                out[pos] = table[usize::from(lhs[pos] >= other) + usize::from(lhs[pos] > other)];
+                out[pos] = truth_by_ordering
+                    [usize::from(lhs[pos] >= constant) + usize::from(lhs[pos] > constant)];
             }
         } else {
             for pos in 0..len {
-                let (one, other) = (lhs[pos & one], rhs[pos & next]);
-                out[pos] = table[usize::from(one >= other) + usize::from(one > other)];
+                let (left, right) = (lhs[pos & lhs_mask], rhs[pos & rhs_mask]);
+                out[pos] =
+                    truth_by_ordering[usize::from(left >= right) + usize::from(left > right)];
             }
         }
         for nulls in [&self.nulls, &other.nulls] {
@@ -134,9 +139,9 @@ impl PrimitiveVector<'_> {
     }
 }
 
-fn combine(truths: &mut [u8], more: &[u8], is_and: bool) {
-    for (truth, more) in truths.iter_mut().zip(more) {
-        *truth = if is_and == (*more < *truth) { *more } else { *truth };
+fn combine_truths(truths: &mut [u8], other: &[u8], is_and: bool) {
+    for (truth, other) in truths.iter_mut().zip(other) {
+        *truth = if is_and == (*other < *truth) { *other } else { *truth };
     }
 }
 
@@ -149,10 +154,10 @@ impl Executor<'_> {
         if let Expr::Column(ColumnSlot::Local(pos)) = expr {
             return Ok(batch.column(*pos));
         }
-        if let Some(words) =
+        if let Some(primitives) =
             self.evaluate_primitive(expr, batch).filter(|it| it.values.len() == batch.len)
         {
-            return Ok(ColumnVector::Primitive(words));
+            return Ok(ColumnVector::Primitive(primitives));
         }
         let mut values = Vec::new();
         let codes = self.for_each_input_row(expr, batch, &mut |row| {
@@ -224,33 +229,35 @@ impl Executor<'_> {
                 let value = self.evaluate(expr, &[]).ok().filter(|it| !it.is_null())?;
                 return PrimitiveVector::from_values(&[value]);
             }
-            Expr::Chain(first, rest) => (first, rest, u64::MAX),
+            Expr::Chain { first, rest } => (first, rest, u64::MAX),
             // Each step must fit into the type.
-            Expr::Coerce(it, kind) if !self.dialect.is_sqlite() => match (&**it, kind) {
-                (Expr::Chain(first, rest), Type::SmallInt) => (first, rest, i16::MAX as u64),
-                (Expr::Chain(first, rest), Type::Integer) => (first, rest, i32::MAX as u64),
-                _ => return None,
-            },
+            Expr::Coerce(operand, data_type) if !self.dialect.is_sqlite() => {
+                match (&**operand, data_type) {
+                    (Expr::Chain { first, rest }, Type::SmallInt) => (first, rest, i16::MAX as u64),
+                    (Expr::Chain { first, rest }, Type::Integer) => (first, rest, i32::MAX as u64),
+                    _ => return None,
+                }
+            }
             _ => return None,
         };
-        let mut words = self.evaluate_primitive(first, batch)?;
-        for (infix, next) in rest {
-            words = words
-                .operate(*infix, self.evaluate_primitive(next, batch)?)
+        let mut primitives = self.evaluate_primitive(first, batch)?;
+        for (op, next) in rest {
+            primitives = primitives
+                .apply_arithmetic(*op, self.evaluate_primitive(next, batch)?)
                 .filter(|it| it.max_abs <= max_abs)?;
         }
-        Some(words)
+        Some(primitives)
     }
 
     fn compare_primitive(
         &self,
-        one: &PhysicalExpr,
+        left: &PhysicalExpr,
         op: Comparison,
-        other: &PhysicalExpr,
+        right: &PhysicalExpr,
         batch: &Batch<'_>,
     ) -> Option<Vec<u8>> {
-        let other = self.evaluate_primitive(other, batch)?;
-        self.evaluate_primitive(one, batch)?.compare(op, other, batch.len)
+        let right = self.evaluate_primitive(right, batch)?;
+        self.evaluate_primitive(left, batch)?.compare(op, right, batch.len)
     }
 
     pub(super) fn evaluate_predicate_batch(
@@ -259,31 +266,41 @@ impl Executor<'_> {
         batch: &Batch<'_>,
     ) -> SqlResult<Vec<u8>> {
         let not = |truths: Vec<u8>| truths.into_iter().map(|it| TRUE - it).collect();
-        let found = match expr {
+        let vectorized = match expr {
             // Correlated subqueries require short-circuit evaluation.
-            Expr::And(parts) | Expr::Or(parts) if !has_correlated_subquery(expr) => {
+            Expr::And(terms) | Expr::Or(terms) if !has_correlated_subquery(expr) => {
                 let is_and = matches!(expr, Expr::And(_));
                 let mut truths = vec![encode_truth(Some(is_and)); batch.len];
-                for part in parts {
-                    combine(&mut truths, &self.evaluate_predicate_batch(part, batch)?, is_and);
+                for term in terms {
+                    combine_truths(
+                        &mut truths,
+                        &self.evaluate_predicate_batch(term, batch)?,
+                        is_and,
+                    );
                 }
                 Some(truths)
             }
-            Expr::Not(it) => Some(not(self.evaluate_predicate_batch(it, batch)?)),
+            Expr::Not(operand) => Some(not(self.evaluate_predicate_batch(operand, batch)?)),
             Expr::Compare(op, operands) => {
                 self.compare_primitive(&operands.0, *op, &operands.1, batch)
             }
-            Expr::Between(all, negated) => {
-                let low = self.compare_primitive(&all.0, Comparison::GreaterEqual, &all.1, batch);
-                let high = self.compare_primitive(&all.0, Comparison::LessEqual, &all.2, batch);
+            Expr::Between { operands, negated } => {
+                let low = self.compare_primitive(
+                    &operands.0,
+                    Comparison::GreaterEqual,
+                    &operands.1,
+                    batch,
+                );
+                let high =
+                    self.compare_primitive(&operands.0, Comparison::LessEqual, &operands.2, batch);
                 low.zip(high).map(|(mut low, high)| {
-                    combine(&mut low, &high, true);
+                    combine_truths(&mut low, &high, true);
                     if *negated { not(low) } else { low }
                 })
             }
             _ => None,
         };
-        if let Some(truths) = found {
+        if let Some(truths) = vectorized {
             return Ok(truths);
         }
         let mut truths = Vec::new();

@@ -5,7 +5,7 @@ use super::batch::{
 };
 use super::batch_interner::BatchInterner;
 use super::column_vector::{ColumnVector, gather};
-use super::join::END;
+use super::join::NO_ENTRY;
 use super::{Executor, HashJoin, JoinType, PhysicalExpr, PhysicalPlan};
 use crate::SqlState;
 use crate::error::{SqlError, SqlResult};
@@ -21,7 +21,7 @@ pub(super) struct JoinIndex {
     keys: Vec<ColumnVector<'static>>,
     interner: BatchInterner,
     /// First row per key ID. `next` chains rows with equal keys, up to `NO_ENTRY`.
-    first: Vec<u32>,
+    chain_heads: Vec<u32>,
     pub(super) next: Vec<u32>,
     /// Whether key IDs equal row indexes.
     is_unique: bool,
@@ -31,17 +31,17 @@ impl JoinIndex {
     fn new(keys: Vec<ColumnVector<'static>>, len: usize, untyped: bool) -> Self {
         let mut interner = BatchInterner::new(&keys, untyped);
         let ids = interner.key_ids(&keys, len, true);
-        let (mut first, mut next) = (vec![END; interner.len()], vec![END; len]);
-        let mut is_unique = first.len() == len;
+        let (mut chain_heads, mut next) = (vec![NO_ENTRY; interner.len()], vec![NO_ENTRY; len]);
+        let mut is_unique = chain_heads.len() == len;
         for pos in (0..len).rev() {
             // NULL keys never match.
             if keys.iter().any(|vector| vector.is_null(pos)) {
                 is_unique = false;
             } else {
-                next[pos] = core::mem::replace(&mut first[ids[pos] as usize], pos as u32);
+                next[pos] = core::mem::replace(&mut chain_heads[ids[pos] as usize], pos as u32);
             }
         }
-        Self { keys, interner, first, next, is_unique }
+        Self { keys, interner, chain_heads, next, is_unique }
     }
 
     pub(super) fn first_matches(&mut self, vectors: &[ColumnVector<'_>], len: usize) -> Vec<u32> {
@@ -51,7 +51,7 @@ impl JoinIndex {
         let mut ids = self.interner.key_ids(vectors, len, false);
         if !self.is_unique {
             for id in &mut ids {
-                *id = self.first.get(*id as usize).copied().unwrap_or(END);
+                *id = self.chain_heads.get(*id as usize).copied().unwrap_or(NO_ENTRY);
             }
         }
         ids
@@ -60,18 +60,18 @@ impl JoinIndex {
 
 impl HashJoin {
     /// Splits the consumer's and the residual predicates' columns by side.
-    pub(super) fn required(&self, output_columns: &[usize]) -> [Vec<usize>; 2] {
+    pub(super) fn required_columns_by_side(&self, output_columns: &[usize]) -> [Vec<usize>; 2] {
         let mut required = output_columns.to_vec();
-        self.on.iter().for_each(|it| collect_columns(it, &mut required));
+        self.residual.iter().for_each(|it| collect_columns(it, &mut required));
         let right = required.iter().filter_map(|pos| pos.checked_sub(self.left_width)).collect();
         required.retain(|pos| *pos < self.left_width);
         [required, right]
     }
 
     pub(super) fn is_vectorizable(&self) -> bool {
-        let is_plain = self.join_type == JoinType::Inner
-            || self.join_type == JoinType::Left && self.on.is_empty();
-        is_plain
+        let is_supported_type = self.join_type == JoinType::Inner
+            || self.join_type == JoinType::Left && self.residual.is_empty();
+        is_supported_type
             && !self.keys.is_empty()
             && !self
                 .keys
@@ -97,7 +97,10 @@ impl Executor<'_> {
             len += batch.len;
             let mut vectors: Vec<_> = columns.iter().map(|pos| batch.column(*pos)).collect();
             vectors.append(&mut self.evaluate_vectors(&mut keys.iter().map(|it| &it.1), batch)?);
-            build_columns.iter_mut().zip(&vectors).for_each(|(all, more)| all.append(more));
+            build_columns
+                .iter_mut()
+                .zip(&vectors)
+                .for_each(|(column, vector)| column.append(vector));
             Ok(())
         })?;
         let index = JoinIndex::new(build_columns.split_off(columns.len()), len, false);
@@ -110,9 +113,9 @@ impl Executor<'_> {
         required: &[usize],
         visit: &mut dyn FnMut(&Batch<'_>) -> SqlResult<()>,
     ) -> SqlResult<()> {
-        let [mut left, right] = join.required(required);
+        let [mut left_columns, right_columns] = join.required_columns_by_side(required);
         let (mut build_columns, mut index) =
-            self.build_join_index(&join.right, &right, &join.keys)?;
+            self.build_join_index(&join.right, &right_columns, &join.keys)?;
         // Unmatched rows of an outer join pair with an appended all-NULL row.
         let (null_row, is_outer) = (index.next.len() as u32, join.join_type == JoinType::Left);
         if is_outer {
@@ -123,35 +126,44 @@ impl Executor<'_> {
             return Ok(());
         }
         let mut chunk = Chunk::from_rows(Vec::new());
-        right.iter().zip(build_columns).for_each(|(pos, vector)| chunk.set_column(*pos, vector));
-        join.keys.iter().for_each(|(key, _)| collect_columns(key, &mut left));
-        self.for_each_batch(&join.left, &left, &mut |batch| {
+        right_columns
+            .iter()
+            .zip(build_columns)
+            .for_each(|(pos, vector)| chunk.set_column(*pos, vector));
+        join.keys.iter().for_each(|(key, _)| collect_columns(key, &mut left_columns));
+        self.for_each_batch(&join.left, &left_columns, &mut |batch| {
             if batch.width() != join.left_width {
-                return Err(SqlError::new(SqlState::InternalError, "join input has an unexpected number of columns"));
+                return Err(SqlError::new(
+                    SqlState::InternalError,
+                    "join input has an unexpected number of columns",
+                ));
             }
             let mut emit = |mut joined: Batch<'_>, right_rows: Vec<u32>| {
-                let side = ChunkSelection {
+                let build_side = ChunkSelection {
                     chunk: &chunk,
                     selection: Some(right_rows),
                     width: join.right_width,
                 };
-                let (mut sides, len) = (core::mem::take(&mut joined.sides), joined.len);
-                sides.push(side);
-                let joined = self.filtered(&join.on, Batch { sides, len })?;
+                let (mut inputs, len) = (core::mem::take(&mut joined.inputs), joined.len);
+                inputs.push(build_side);
+                let joined = self.filter_batch(&join.residual, Batch { inputs, len })?;
                 if joined.len == 0 { Ok(()) } else { visit(&joined) }
             };
             let vectors = self.evaluate_vectors(&mut join.keys.iter().map(|it| &it.0), batch)?;
-            let first = index.first_matches(&vectors, batch.len);
-            let matched = positions_except(&first, END);
+            let first_matches = index.first_matches(&vectors, batch.len);
+            let matched = positions_except(&first_matches, NO_ENTRY);
             self.charge_rows(matched.len())?;
             if index.is_unique && matched.len() == batch.len {
-                return emit(batch.clone(), first);
+                return emit(batch.clone(), first_matches);
             } else if index.is_unique && !is_outer {
-                return emit(batch.select(&matched), gather(&first, Some(&matched)).into_owned());
+                return emit(
+                    batch.select(&matched),
+                    gather(&first_matches, Some(&matched)).into_owned(),
+                );
             }
             let (mut left_rows, mut right_rows) = (Vec::new(), Vec::new());
             for row in if is_outer { (0..batch.len as u32).collect() } else { matched } {
-                let mut pos = first[row as usize].min(null_row);
+                let mut pos = first_matches[row as usize].min(null_row);
                 loop {
                     left_rows.push(row);
                     right_rows.push(pos);
@@ -159,8 +171,8 @@ impl Executor<'_> {
                         emit(batch.select(&left_rows), core::mem::take(&mut right_rows))?;
                         left_rows.clear();
                     }
-                    pos = index.next.get(pos as usize).copied().unwrap_or(END);
-                    if pos == END {
+                    pos = index.next.get(pos as usize).copied().unwrap_or(NO_ENTRY);
+                    if pos == NO_ENTRY {
                         break;
                     }
                     self.charge_rows(1)?;

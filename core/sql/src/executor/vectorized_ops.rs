@@ -20,38 +20,39 @@ use alloc::vec::Vec;
 
 /// An earlier call that sums the same column, so that SUM and AVG share one pass.
 fn shared_sum(calls: &[PhysicalAggregate], pos: usize) -> Option<usize> {
-    let summed = |call: &PhysicalAggregate| match (call.function, &call.argument, &call.filter) {
-        (
-            Aggregate::Sum | Aggregate::BigIntSum | Aggregate::Avg,
-            Some(Expr::Column(slot)),
-            None,
-        ) if !call.distinct => Some(*slot),
-        _ => None,
-    };
-    let column = summed(&calls[pos])?;
-    calls[..pos].iter().position(|it| summed(it) == Some(column))
+    let summed_column =
+        |call: &PhysicalAggregate| match (call.function, &call.argument, &call.filter) {
+            (
+                Aggregate::Sum | Aggregate::BigIntSum | Aggregate::Avg,
+                Some(Expr::Column(slot)),
+                None,
+            ) if !call.distinct => Some(*slot),
+            _ => None,
+        };
+    let column = summed_column(&calls[pos])?;
+    calls[..pos].iter().position(|it| summed_column(it) == Some(column))
 }
 
 const MAX_INSERTION_TOP_K: usize = 32;
 
 /// Inclusive range of the top `count` values, by insertion sort; `None` if there are fewer.
-fn top_k_range(words: &[i64], count: usize, descending: bool) -> Option<(i64, i64)> {
+fn top_k_range(values: &[i64], count: usize, descending: bool) -> Option<(i64, i64)> {
     // Bitwise complement reverses the order.
-    let flip = -i64::from(descending);
-    let mut least = [i64::MAX; MAX_INSERTION_TOP_K];
-    let (least, last) = (&mut least[..count], count - 1);
-    for word in words {
-        let (word, mut pos) = (word ^ flip, last);
-        if word < least[last] {
-            while pos > 0 && word < least[pos - 1] {
-                least[pos] = least[pos - 1];
+    let order_mask = -i64::from(descending);
+    let mut smallest = [i64::MAX; MAX_INSERTION_TOP_K];
+    let (smallest, last) = (&mut smallest[..count], count - 1);
+    for raw in values {
+        let (raw, mut pos) = (raw ^ order_mask, last);
+        if raw < smallest[last] {
+            while pos > 0 && raw < smallest[pos - 1] {
+                smallest[pos] = smallest[pos - 1];
                 pos -= 1;
             }
-            least[pos] = word;
+            smallest[pos] = raw;
         }
     }
-    let threshold = least[last] ^ flip;
-    (words.len() >= count).then_some(if descending {
+    let threshold = smallest[last] ^ order_mask;
+    (values.len() >= count).then_some(if descending {
         (threshold, i64::MAX)
     } else {
         (i64::MIN, threshold)
@@ -59,50 +60,50 @@ fn top_k_range(words: &[i64], count: usize, descending: bool) -> Option<(i64, i6
 }
 
 impl Executor<'_> {
-    pub(super) fn can_vectorize_aggregate(&self, group: &HashAggregate) -> bool {
-        let calls = group.calls.iter().flat_map(|it| it.argument.iter().chain(&it.filter));
-        group.mode != AggregateMode::Final
-            && self.is_vectorizable(&group.input)
-            && !group.keys.iter().chain(calls).any(has_correlated_subquery)
+    pub(super) fn can_vectorize_aggregate(&self, aggregate: &HashAggregate) -> bool {
+        let call_exprs = aggregate.calls.iter().flat_map(|it| it.argument.iter().chain(&it.filter));
+        aggregate.mode != AggregateMode::Final
+            && self.is_vectorizable(&aggregate.input)
+            && !aggregate.keys.iter().chain(call_exprs).any(has_correlated_subquery)
     }
 
     pub(super) fn aggregate_batches(
         &self,
-        group: &HashAggregate,
+        aggregate: &HashAggregate,
         groups: &mut GroupStates,
     ) -> SqlResult<()> {
-        let (mut key_ids, mut state_offsets) = (BatchInterner::default(), Vec::new());
-        self.for_each_batch(&group.input, &aggregate_columns(group), &mut |batch| {
-            let vectors = self.evaluate_vectors(&mut group.keys.iter(), batch)?;
-            if !key_ids.accepts(&vectors) {
+        let (mut interner, mut state_offsets) = (BatchInterner::default(), Vec::new());
+        self.for_each_batch(&aggregate.input, &aggregate_columns(aggregate), &mut |batch| {
+            let vectors = self.evaluate_vectors(&mut aggregate.keys.iter(), batch)?;
+            if !interner.accepts(&vectors) {
                 // Keys of different types may be equal, so switch to comparing values.
-                key_ids = BatchInterner::new(&vectors, !state_offsets.is_empty());
-                key_ids.insert(&groups.keys);
+                interner = BatchInterner::new(&vectors, !state_offsets.is_empty());
+                interner.insert(&groups.keys);
             }
-            let ids = key_ids.key_ids(&vectors, batch.len, true);
-            groups.grow(self, group, key_ids.len() - state_offsets.len())?;
+            let ids = interner.key_ids(&vectors, batch.len, true);
+            groups.grow(self, aggregate, interner.len() - state_offsets.len())?;
             let mut row = 0;
-            while state_offsets.len() < key_ids.len() {
+            while state_offsets.len() < interner.len() {
                 if ids[row] as usize == state_offsets.len() {
                     for vector in &vectors {
                         groups.keys.push(vector.value(row));
                     }
-                    state_offsets.push((state_offsets.len() * group.calls.len()) as u32);
+                    state_offsets.push((state_offsets.len() * aggregate.calls.len()) as u32);
                 }
                 row += 1;
             }
             let state_offsets =
                 if vectors.is_empty() { ids.into() } else { gather(&state_offsets, Some(&ids)) };
-            for (pos, call) in group.calls.iter().enumerate() {
-                if shared_sum(&group.calls, pos).is_none() {
+            for (pos, call) in aggregate.calls.iter().enumerate() {
+                if shared_sum(&aggregate.calls, pos).is_none() {
                     self.accumulate_batch((pos, call), batch, &state_offsets, groups)?;
                 }
             }
             Ok(())
         })?;
-        for pos in 0..group.calls.len() {
-            let Some(shared_sum) = shared_sum(&group.calls, pos) else { continue };
-            for states in groups.states.chunks_mut(group.calls.len()) {
+        for pos in 0..aggregate.calls.len() {
+            let Some(shared_sum) = shared_sum(&aggregate.calls, pos) else { continue };
+            for states in groups.states.chunks_mut(aggregate.calls.len()) {
                 states[pos] = states[shared_sum].clone();
             }
         }
@@ -119,9 +120,16 @@ impl Executor<'_> {
         let states = &mut groups.states[pos..];
         if call.distinct || matches!(call.function, Aggregate::First | Aggregate::StringAgg) {
             let mut scratch = Vec::new();
-            for (row, first) in state_offsets.iter().enumerate() {
-                let (row, first) = (batch.row(row, &mut scratch).values, *first as usize);
-                self.accumulate(call, row, first, &mut states[first], &mut groups.seen[pos])?;
+            for (row, state_offset) in state_offsets.iter().enumerate() {
+                let (row, state_offset) =
+                    (batch.row(row, &mut scratch).values, *state_offset as usize);
+                self.accumulate(
+                    call,
+                    row,
+                    state_offset,
+                    &mut states[state_offset],
+                    &mut groups.distinct_values[pos],
+                )?;
             }
             return Ok(());
         }
@@ -135,18 +143,21 @@ impl Executor<'_> {
             None => Vec::new(),
         };
         let Some(argument) = &call.argument else {
-            for (row, first) in state_offsets.iter().enumerate() {
-                if let Accumulator::Count(count) = &mut states[*first as usize] {
+            for (row, state_offset) in state_offsets.iter().enumerate() {
+                if let Accumulator::Count(count) = &mut states[*state_offset as usize] {
                     *count += i64::from(!is_null(&skipped, row));
                 }
             }
             return Ok(());
         };
         let vector = self.evaluate_vector(argument, batch)?;
-        let none = vec![0; if let ColumnVector::Dictionary(..) = vector { batch.len } else { 0 }];
-        let (unit, words) = match &vector {
-            ColumnVector::Primitive(primitives) => (Some(primitives.data_type), &primitives.values[..]),
-            ColumnVector::Dictionary(..) => (None, &none[..]),
+        let placeholder_values =
+            vec![0; if let ColumnVector::Dictionary(..) = vector { batch.len } else { 0 }];
+        let (primitive_type, raw_values) = match &vector {
+            ColumnVector::Primitive(primitives) => {
+                (Some(primitives.data_type), &primitives.values[..])
+            }
+            ColumnVector::Dictionary(..) => (None, &placeholder_values[..]),
         };
         if !matches!(&vector, ColumnVector::Primitive(primitives) if primitives.nulls.is_empty()) {
             skipped =
@@ -156,22 +167,25 @@ impl Executor<'_> {
             if is_null(&skipped, row) {
                 continue;
             }
-            let word = words[row];
-            match (&mut states[state_offsets[row] as usize], unit) {
-                (Accumulator::Sum(count, int_sum, _), Some(PrimitiveType::Integer)) => {
+            let raw = raw_values[row];
+            match (&mut states[state_offsets[row] as usize], primitive_type) {
+                (Accumulator::Sum { count, int_sum, .. }, Some(PrimitiveType::Integer)) => {
                     *count += 1;
-                    *int_sum += i128::from(word);
+                    *int_sum += i128::from(raw);
                 }
                 (
-                    Accumulator::DecimalSum(count, Decimal::Short(mantissa, sum_scale)),
+                    Accumulator::DecimalSum {
+                        count,
+                        total: Decimal::Short { mantissa, scale: sum_scale },
+                    },
                     Some(PrimitiveType::Decimal(scale)),
-                ) if *sum_scale == scale && mantissa.checked_add(word).is_some() => {
+                ) if *sum_scale == scale && mantissa.checked_add(raw).is_some() => {
                     *count += 1;
-                    *mantissa += word;
+                    *mantissa += raw;
                 }
-                (Accumulator::Sum(count, _, real), Some(PrimitiveType::Real)) => {
+                (Accumulator::Sum { count, float_sum, .. }, Some(PrimitiveType::Real)) => {
                     *count += 1;
-                    *real = Some(real.unwrap_or(0.0) + f64::from_bits(word as u64));
+                    *float_sum = Some(float_sum.unwrap_or(0.0) + f64::from_bits(raw as u64));
                 }
                 (state, _) => state.add(call.function, vector.value(row), self.dialect)?,
             }
@@ -194,15 +208,15 @@ impl Executor<'_> {
         &self,
         chunks: &[Rc<Chunk>],
         conditions: &[PhysicalExpr],
-        visit: &mut RowSink<'_>,
+        sink: &mut RowSink<'_>,
     ) -> SqlResult<RowFlow> {
         for chunk in chunks {
             let rows = &chunk.rows;
-            let Ok(batch) = self.filtered(conditions, Batch::from_chunk(chunk)) else {
+            let Ok(batch) = self.filter_batch(conditions, Batch::from_chunk(chunk)) else {
                 for row in rows.iter() {
                     self.charge_rows(1)?;
                     if self.satisfies(conditions, row)?
-                        && visit(RowRef::shared(row))? == RowFlow::Stop
+                        && sink(RowRef::shared(row))? == RowFlow::Stop
                     {
                         return Ok(RowFlow::Stop);
                     }
@@ -212,10 +226,10 @@ impl Executor<'_> {
             // Charge only for rows up to where the consumer stops.
             let mut charged = 0;
             for pos in 0..batch.len {
-                let pos = batch.sides[0].row_index(pos);
+                let pos = batch.inputs[0].row_index(pos);
                 self.charge_rows(pos + 1 - charged)?;
                 charged = pos + 1;
-                if visit(RowRef::shared(&rows[pos]))? == RowFlow::Stop {
+                if sink(RowRef::shared(&rows[pos]))? == RowFlow::Stop {
                     return Ok(RowFlow::Stop);
                 }
             }
@@ -233,24 +247,28 @@ impl Executor<'_> {
     ) -> SqlResult<()> {
         let mut scratch = Vec::new();
         self.for_each_batch(input, &materialized_columns(input), &mut |batch| {
-            let words = key.and_then(|key| batch.primitives(key.pos)).unwrap_or_default();
-            let (values, nulls) = (&words.values[..], &words.nulls[..]);
-            let bound = |top_k: &TopK<'_>| {
-                let bound =
-                    top_k.bound().and_then(PrimitiveType::encode).filter(|_| !values.is_empty());
-                match bound.filter(|(data_type, _)| *data_type == words.data_type && *data_type != PrimitiveType::Real) {
-                    Some((_, word)) if key.is_some_and(|key| key.descending) => {
-                        Some((word, i64::MAX))
+            let sort_keys = key.and_then(|key| batch.primitives(key.pos)).unwrap_or_default();
+            let (values, nulls) = (&sort_keys.values[..], &sort_keys.nulls[..]);
+            let candidate_range = |top_k: &TopK<'_>| {
+                let bound = top_k
+                    .cutoff_key()
+                    .and_then(PrimitiveType::encode)
+                    .filter(|_| !values.is_empty());
+                match bound.filter(|(data_type, _)| {
+                    *data_type == sort_keys.data_type && *data_type != PrimitiveType::Real
+                }) {
+                    Some((_, raw)) if key.is_some_and(|key| key.descending) => {
+                        Some((raw, i64::MAX))
                     }
-                    bound => bound.map(|(_, word)| (i64::MIN, word)),
+                    bound => bound.map(|(_, raw)| (i64::MIN, raw)),
                 }
             };
-            let mut range = bound(top_k);
+            let mut range = candidate_range(top_k);
             // Until there is a bound, derive one from this batch.
-            let is_plain =
-                range.is_none() && nulls.is_empty() && words.data_type != PrimitiveType::Real;
+            let can_derive_range =
+                range.is_none() && nulls.is_empty() && sort_keys.data_type != PrimitiveType::Real;
             if let (true, Some(key), Some(limit @ 1..=MAX_INSERTION_TOP_K)) =
-                (is_plain, key, top_k.limit)
+                (can_derive_range, key, top_k.limit)
             {
                 range = top_k_range(values, limit, key.descending);
             }
@@ -262,7 +280,7 @@ impl Executor<'_> {
                     continue;
                 }
                 top_k.push(self, batch.row(pos, &mut scratch))?;
-                range = bound(top_k).or(range);
+                range = candidate_range(top_k).or(range);
             }
             Ok(())
         })

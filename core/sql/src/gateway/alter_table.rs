@@ -40,7 +40,7 @@ impl DroppedColumn {
     /// Returns false if `positions` includes the dropped column.
     fn shift(&self, positions: &mut [usize]) -> bool {
         let unaffected = !positions.contains(&self.0);
-        positions.iter_mut().for_each(|at| *at -= usize::from(*at > self.0));
+        positions.iter_mut().for_each(|position| *position -= usize::from(*position > self.0));
         unaffected
     }
 }
@@ -48,10 +48,13 @@ impl DroppedColumn {
 impl ExprRewriter<ColumnSlot, SubPlan, ColumnSlot, SubPlan> for DroppedColumn {
     fn column(&mut self, column: &ColumnSlot) -> SqlResult<PhysicalExpr> {
         match *column {
-            ColumnSlot::Local(at) if at != self.0 => {
-                Ok(Expr::Column(ColumnSlot::Local(at - usize::from(at > self.0))))
+            ColumnSlot::Local(position) if position != self.0 => {
+                Ok(Expr::Column(ColumnSlot::Local(position - usize::from(position > self.0))))
             }
-            _ => Err(SqlError::new(SqlState::UndefinedColumn, "expression references a dropped column")),
+            _ => Err(SqlError::new(
+                SqlState::UndefinedColumn,
+                "expression references a dropped column",
+            )),
         }
     }
 
@@ -62,19 +65,26 @@ impl ExprRewriter<ColumnSlot, SubPlan, ColumnSlot, SubPlan> for DroppedColumn {
 
 /// Drops a column. As in PostgreSQL, the table's own indexes and constraints on it go too.
 fn drop_column(catalog: &mut Catalog, table: &mut Table, name: &Ident) -> SqlResult<()> {
-    let at = column_position(table, name)?;
-    let error = |state, reason: &str| SqlError::at(state, name.span, format!("cannot drop column \"{}\" because {reason}", name.text));
-    let mut dropped = DroppedColumn(at);
+    let position = column_position(table, name)?;
+    let error = |state, reason: &str| {
+        SqlError::at(
+            state,
+            name.span,
+            format!("cannot drop column \"{}\" because {reason}", name.text),
+        )
+    };
+    let mut dropped = DroppedColumn(position);
     if table.columns.len() == 1 {
         return Err(error(SqlState::InvalidTableDefinition, "it is the only column"));
     }
     if !dropped.shift(&mut table.sharding.columns) && table.sharding.rule != ShardingRule::Reference
     {
-        return Err(error(SqlState::InvalidTableDefinition, "it is part of the shard key").hint("change the shard key first with ALTER TABLE ... SHARD BY"));
+        return Err(error(SqlState::InvalidTableDefinition, "it is part of the shard key")
+            .hint("change the shard key first with ALTER TABLE ... SHARD BY"));
     }
-    table.columns.remove(at);
+    table.columns.remove(position);
     table.rowid_alias.take_if(|it| !dropped.shift(core::slice::from_mut(it)));
-    table.indexes.retain(|it| !it.references_column(at));
+    table.indexes.retain(|it| !it.references_column(position));
     for index in &mut table.indexes {
         dropped.shift(&mut index.columns);
         dropped.shift(&mut index.included);
@@ -92,7 +102,10 @@ fn drop_column(catalog: &mut Catalog, table: &mut Table, name: &Ident) -> SqlRes
         others.flat_map(|it| &mut Rc::make_mut(it).foreign_keys).chain(&mut table.foreign_keys)
     {
         if key.table == table.name && !dropped.shift(&mut key.referenced_columns) {
-            return Err(error(SqlState::DependentObjectsStillExist, &format!("foreign key \"{}\" depends on it", key.name)));
+            return Err(error(
+                SqlState::DependentObjectsStillExist,
+                &format!("foreign key \"{}\" depends on it", key.name),
+            ));
         }
     }
     Ok(())
@@ -114,29 +127,35 @@ impl Gateway {
         let old = self.resolve_table(name)?;
         let (mut new, mut catalog) = ((*old).clone(), self.catalog.clone());
         match alteration {
-            AlterTableAction::Shard(by) => new.sharding = self.resolve_sharding(&new, Some(by))?,
+            AlterTableAction::Shard(shard_by) => {
+                new.sharding = self.resolve_sharding(&new, Some(shard_by))?
+            }
             AlterTableAction::DropColumn(column) => drop_column(&mut catalog, &mut new, column)?,
-            AlterTableAction::Add(part) => {
-                new.columns = self.columns(new.columns, part)?;
+            AlterTableAction::Add(additions) => {
+                new.columns = self.bind_columns(new.columns, additions)?;
                 if new.columns.len() > limits::MAX_COLUMNS {
-                    let message = format!("tables can have at most {} columns", limits::MAX_COLUMNS);
+                    let message =
+                        format!("tables can have at most {} columns", limits::MAX_COLUMNS);
                     return Err(SqlError::at(SqlState::TooManyColumns, name.span, message));
                 }
-                for (names, primary) in &part.keys {
-                    self.add_key(&mut new, part, names, *primary)?;
+                for (names, primary) in &additions.keys {
+                    self.add_key(&mut new, additions, names, *primary)?;
                 }
-                let is_empty = self.sizes(&new.name).is_none_or(|counts| counts.iter().all(|it| *it == 0));
-                if !part.foreign_keys.is_empty() && !is_empty {
+                let is_empty = self
+                    .row_counts(&new.name)
+                    .is_none_or(|counts| counts.iter().all(|it| *it == 0));
+                if !additions.foreign_keys.is_empty() && !is_empty {
                     let message = "adding a foreign key to a non-empty table is not supported";
                     return Err(SqlError::at(SqlState::FeatureNotSupported, name.span, message));
                 }
-                let foreign = self.bind_foreign_keys(&new, part)?;
-                new.foreign_keys.extend(foreign);
-                new = Rc::unwrap_or_clone(self.with_checks(new, part)?);
+                let foreign_keys = self.bind_foreign_keys(&new, additions)?;
+                new.foreign_keys.extend(foreign_keys);
+                new = Rc::unwrap_or_clone(self.with_checks(new, additions)?);
             }
         }
-        for at in 0..new.indexes.len() {
-            new.indexes[at].backing_table = self.global_index_table(&new, &new.indexes[at]);
+        for position in 0..new.indexes.len() {
+            new.indexes[position].backing_table =
+                self.global_index_table(&new, &new.indexes[position]);
         }
         let new = Rc::new(new);
         catalog.tables.insert(new.name.clone(), Rc::clone(&new));
@@ -150,7 +169,8 @@ impl Gateway {
             };
             if names(&catalog) != names(&self.catalog) {
                 let message = format!("cannot alter the columns used by view \"{view_name}\"");
-                return Err(SqlError::at(SqlState::DependentObjectsStillExist, name.span, message).hint("drop that view first"));
+                return Err(SqlError::at(SqlState::DependentObjectsStillExist, name.span, message)
+                    .hint("drop that view first"));
             }
         }
         let read = self.plan_full_scan(&old)?;
@@ -176,27 +196,29 @@ impl Gateway {
         mut rows: Vec<Row>,
     ) -> SqlResult<JobState> {
         let PendingAlter { old, new, catalog } = alter_table;
-        let rewrites = old.columns.len() != new.columns.len();
+        let rewrites_table = old.columns.len() != new.columns.len();
         let sources: Vec<_> =
             new.columns.iter().map(|it| (old.column_position(&it.name), &it.default)).collect();
         let mut per_shard = vec![ShardWrite::default(); self.settings.shards];
         let mut sizes = vec![0; self.settings.shards];
         for row in &mut rows {
-            let before = if rewrites { 0..0 } else { self.shards_holding(&old, row) };
-            if rewrites {
-                let values = sources.iter().map(|(at, default)| at.map_or(*default, |at| &row[at]));
+            let old_shards = if rewrites_table { 0..0 } else { self.shards_holding(&old, row) };
+            if rewrites_table {
+                let values = sources.iter().map(|(position, default)| {
+                    position.map_or(*default, |position| &row[position])
+                });
                 let values: Vec<Value> = values.chain(row.last()).cloned().collect();
                 *row = self.coerce_and_validate(&new, values)?;
             } else if old.sharding == new.sharding {
                 self.coerce_and_validate(&new, row.to_vec())?;
             }
-            let after = self.shards_holding(&new, row);
-            for shard in before.clone().filter(|it| !after.contains(it)) {
+            let new_shards = self.shards_holding(&new, row);
+            for shard in old_shards.clone().filter(|it| !new_shards.contains(it)) {
                 per_shard[shard].deleted.extend(row.last().map(as_row_id));
             }
-            for shard in after {
+            for shard in new_shards {
                 sizes[shard] += 1;
-                if !before.contains(&shard) {
+                if !old_shards.contains(&shard) {
                     per_shard[shard].inserted.push(Rc::clone(row));
                 }
             }
@@ -208,7 +230,9 @@ impl Gateway {
         }
         let mut rounds: Vec<_> =
             old.indexes.iter().filter_map(|it| self.drop_global_index(it)).collect();
-        rounds.extend(rewrites.then(|| self.broadcast(&ShardRequest::DropTable(old.name.clone()))));
+        rounds.extend(
+            rewrites_table.then(|| self.broadcast(&ShardRequest::DropTable(old.name.clone()))),
+        );
         rounds.extend([
             self.broadcast(&ShardRequest::DefineTable(Rc::clone(&new))),
             write_round(&new, per_shard),
@@ -216,12 +240,12 @@ impl Gateway {
         rounds.extend(new.indexes.iter().flat_map(|it| self.backfill(&new, it, &rows)));
         if new.rowid_alias.is_none() {
             // An UPDATE of the dropped SERIAL key may have set a row ID ahead of the sequence.
-            let next = self.sequences.entry(new.name.clone()).or_default();
+            let next_row_id = self.sequences.entry(new.name.clone()).or_default();
             for row in &rows {
-                *next = row.last().map_or(0, as_row_id).saturating_add(1).max(*next);
+                *next_row_id = row.last().map_or(0, as_row_id).saturating_add(1).max(*next_row_id);
             }
         }
-        self.sizes.insert(new.name.clone(), sizes);
+        self.row_counts.insert(new.name.clone(), sizes);
         self.statistics.remove(&new.name);
         self.statistics.entry(new.name.clone()).or_default().observe(&rows);
         self.catalog = catalog;

@@ -17,7 +17,7 @@ pub struct Cluster {
     /// Blocked statements and their sessions, oldest first.
     waiting: Vec<(u32, StatementJob)>,
     /// Total rows processed by the shards.
-    pub work: u64,
+    pub rows_processed: u64,
 }
 
 /// The result of running a statement as far as possible.
@@ -41,11 +41,11 @@ impl Cluster {
 
     #[must_use]
     pub fn from_parts(gateway: Gateway, shards: Vec<ShardStore>) -> Self {
-        Self { gateway, shards, waiting: Vec::new(), work: 0 }
+        Self { gateway, shards, waiting: Vec::new(), rows_processed: 0 }
     }
 
     /// Installs a progress and cancellation callback on all nodes.
-    pub fn watch(&mut self, budget: BudgetRef) {
+    pub fn set_budget(&mut self, budget: BudgetRef) {
         self.gateway.settings.budget = budget;
         self.shards.iter_mut().for_each(|store| store.budget = budget);
     }
@@ -65,18 +65,21 @@ impl Cluster {
         let statements = parse(text, self.gateway.settings.dialect)?;
         let mut replies = Vec::with_capacity(statements.len());
         for (statement, _) in &statements {
-            replies.push(self.statement(statement)?);
+            replies.push(self.run_statement(statement)?);
         }
         Ok(replies)
     }
 
     /// Runs a statement in session 0. Fails instead of blocking.
-    pub fn statement(&mut self, statement: &Statement) -> SqlResult<Reply> {
-        match self.start(0, statement) {
+    pub fn run_statement(&mut self, run_statement: &Statement) -> SqlResult<Reply> {
+        match self.start(0, run_statement) {
             Progress::Done(reply) => reply,
             Progress::Blocked => {
                 self.cancel(0);
-                Err(SqlError::new(SqlState::LockNotAvailable, "statement would block on another session"))
+                Err(SqlError::new(
+                    SqlState::LockNotAvailable,
+                    "statement would block on another session",
+                ))
             }
         }
     }
@@ -92,14 +95,14 @@ impl Cluster {
     /// Retries blocked statements in order and returns the session and result of the first to
     /// finish.
     pub fn resume_next(&mut self) -> Option<(u32, SqlResult<Reply>)> {
-        for at in 0..self.waiting.len() {
-            let (session, job) = self.waiting.remove(at);
+        for index in 0..self.waiting.len() {
+            let (session, job) = self.waiting.remove(index);
             match self.drive(session, job) {
                 Progress::Done(reply) => return Some((session, reply)),
                 // `drive` requeued the statement at the back; restore its position.
                 Progress::Blocked => {
                     if let Some(entry) = self.waiting.pop() {
-                        self.waiting.insert(at, entry);
+                        self.waiting.insert(index, entry);
                     }
                 }
             }
@@ -114,8 +117,8 @@ impl Cluster {
 
     /// Cancels the session's blocked statement.
     pub fn cancel(&mut self, session: u32) {
-        if let Some(at) = self.waiting.iter().position(|(other, _)| *other == session) {
-            self.waiting.remove(at).1.abort(&mut self.gateway);
+        if let Some(index) = self.waiting.iter().position(|(other, _)| *other == session) {
+            self.waiting.remove(index).1.abort(&mut self.gateway);
         }
     }
 
@@ -145,13 +148,14 @@ impl Cluster {
                 .iter()
                 .map(|(shard, request)| match self.shards.get_mut(*shard) {
                     Some(store) => {
-                        let (response, work) = store.handle_metered(request);
-                        self.work += work;
+                        let (response, rows_processed) = store.handle_metered(request);
+                        self.rows_processed += rows_processed;
                         response
                     }
-                    None => {
-                        ShardResponse::Failed(SqlError::new(SqlState::InternalError, format!("shard {shard} does not exist")))
-                    }
+                    None => ShardResponse::Failed(SqlError::new(
+                        SqlState::InternalError,
+                        format!("shard {shard} does not exist"),
+                    )),
                 })
                 .collect();
         }

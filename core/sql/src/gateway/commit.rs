@@ -26,28 +26,30 @@ impl Gateway {
             self.transactions.commit_read_only(txn_id);
             return Ok(JobState::Done(reply));
         }
-        Ok(JobState::Send(requests, JobState::Decide(reply).into()))
+        Ok(JobState::Send { requests, next: JobState::Decide(reply).into() })
     }
 
     pub(super) fn prepare_requests(&self, txn_id: TxnId) -> Vec<(usize, ShardRequest)> {
         let Some(txn) = self.transactions.open.get(&txn_id) else { return Vec::new() };
-        let request =
-            |shard: usize| (shard, ShardRequest::Prepare(txn_id, txn.write_ids[shard].clone()));
+        let request = |shard: usize| {
+            (shard, ShardRequest::Prepare { txn_id, write_ids: txn.write_ids[shard].clone() })
+        };
         txn.participants().into_iter().map(request).collect()
     }
 
     /// Completes PREPARE TRANSACTION: the transaction leaves its session and can no longer fail.
     pub(super) fn detach_prepared(&mut self, name: String) -> SqlResult<JobState> {
         let (txn_id, transactions) = (self.current_txn.unwrap_or_default(), &mut self.transactions);
-        if transactions.open.values().any(|it| it.name.as_ref() == Some(&name)) {
-            return Err(SqlError::new(SqlState::DuplicateObject, format!(
-                "transaction identifier \"{name}\" is already in use"
-            )));
+        if transactions.open.values().any(|it| it.prepared_name.as_ref() == Some(&name)) {
+            return Err(SqlError::new(
+                SqlState::DuplicateObject,
+                format!("transaction identifier \"{name}\" is already in use"),
+            ));
         }
         transactions.ssi.prepare(txn_id)?;
         transactions.sessions.retain(|_, txn| *txn != txn_id);
         if let Some(txn) = transactions.open.get_mut(&txn_id) {
-            (txn.name, txn.snapshot) = (Some(name), None);
+            (txn.prepared_name, txn.snapshot) = (Some(name), None);
         }
         Ok(command_complete("PREPARE TRANSACTION"))
     }
@@ -57,25 +59,27 @@ impl Gateway {
     pub(super) fn finish_prepared(
         &mut self,
         name: &str,
-        commits: bool,
+        is_commit: bool,
     ) -> SqlResult<(JobState, Option<StatementTxn>)> {
         let mut open = self.transactions.open.iter_mut();
-        let found = open.find(|(_, it)| it.name.as_deref() == Some(name) && !it.is_finishing);
+        let found =
+            open.find(|(_, it)| it.prepared_name.as_deref() == Some(name) && !it.is_finishing);
         let Some((&txn_id, txn)) = found else {
-            return Err(SqlError::new(SqlState::UndefinedObject, format!(
-                "prepared transaction with identifier \"{name}\" does not exist"
-            )));
+            return Err(SqlError::new(
+                SqlState::UndefinedObject,
+                format!("prepared transaction with identifier \"{name}\" does not exist"),
+            ));
         };
         txn.is_finishing = true;
-        let state = if commits {
+        let state = if is_commit {
             JobState::Decide(Reply { command_tag: "COMMIT PREPARED".into(), ..Reply::default() })
         } else {
             // A shard discards the write intents that a prepare request does not list.
-            let request = |shard| (shard, ShardRequest::Prepare(txn_id, Vec::new()));
-            JobState::Send(
-                txn.participants().into_iter().map(request).collect(),
-                JobState::RolledBack.into(),
-            )
+            let request = |shard| (shard, ShardRequest::Prepare { txn_id, write_ids: Vec::new() });
+            JobState::Send {
+                requests: txn.participants().into_iter().map(request).collect(),
+                next: JobState::RolledBack.into(),
+            }
         };
         Ok((state, Some(StatementTxn { txn_id, autocommit: true })))
     }
@@ -92,9 +96,12 @@ impl Gateway {
     /// Makes the commit visible and releases its locks, once all participants have acknowledged.
     pub(super) fn finish_commit(&mut self) {
         let Some(txn_id) = self.current_txn.take() else { return };
-        for DeferredEffects { table, row_count_deltas, index_deltas, .. } in self.transactions.finish_commit(txn_id) {
+        for DeferredEffects { table, row_count_deltas, index_deltas, .. } in
+            self.transactions.finish_commit(txn_id)
+        {
             self.enqueue_index_deltas(index_deltas);
-            let sizes = self.sizes.entry(table).or_insert_with(|| vec![0; row_count_deltas.len()]);
+            let sizes =
+                self.row_counts.entry(table).or_insert_with(|| vec![0; row_count_deltas.len()]);
             for (size, delta) in sizes.iter_mut().zip(row_count_deltas) {
                 *size = size.saturating_add_signed(delta);
             }

@@ -35,14 +35,14 @@ pub(super) struct LockingSelect {
 impl Gateway {
     /// Starts a transaction control statement. Also returns the transaction that it commits or
     /// prepares, if any.
-    pub(super) fn control(
+    pub(super) fn run_transaction_control(
         &mut self,
         session: u32,
         control: &TransactionControl,
     ) -> SqlResult<(JobState, Option<StatementTxn>)> {
         let shards = self.settings.shards;
-        let open = self.transactions.sessions.get(&session).copied();
-        let txn = open.and_then(|txn_id| self.transactions.open.get_mut(&txn_id));
+        let open_txn_id = self.transactions.sessions.get(&session).copied();
+        let txn = open_txn_id.and_then(|txn_id| self.transactions.open.get_mut(&txn_id));
         let failed = txn.as_ref().is_some_and(|txn| txn.failed);
         let allowed_after_failure = matches!(
             control,
@@ -54,7 +54,7 @@ impl Gateway {
         if failed && !allowed_after_failure {
             return Err(SqlError::new(SqlState::InFailedSqlTransaction, TXN_ABORTED_MESSAGE));
         }
-        let state = match (control, open) {
+        let state = match (control, open_txn_id) {
             (TransactionControl::Begin(modes), None) => {
                 let txn_id = self.transactions.begin(*modes, shards);
                 self.transactions.sessions.insert(session, txn_id);
@@ -65,15 +65,16 @@ impl Gateway {
             (TransactionControl::Set(_), None) => command_complete("SET"),
             (TransactionControl::Set(modes), Some(_)) => {
                 if let Some(txn) = txn {
-                    let writes =
+                    let enables_writes =
                         modes.read_only == Some(false) && txn.modes.read_only == Some(true);
                     let restricted_modes = [
                         (modes.level.is_some(), "ISOLATION LEVEL"),
                         (modes.deferrable.is_some(), "DEFERRABLE"),
-                        (writes, "READ WRITE"),
+                        (enables_writes, "READ WRITE"),
                     ];
-                    if let Some((_, keyword)) =
-                        restricted_modes.iter().find(|(is_set, _)| *is_set && txn.snapshot.is_some())
+                    if let Some((_, keyword)) = restricted_modes
+                        .iter()
+                        .find(|(is_set, _)| *is_set && txn.snapshot.is_some())
                     {
                         txn.failed = true;
                         let message =
@@ -91,18 +92,21 @@ impl Gateway {
                 return Ok((command_complete("COMMIT"), Some(txn)));
             }
             (TransactionControl::Prepare(name), Some(txn_id)) if !failed => {
-                let state = JobState::Send(
-                    self.prepare_requests(txn_id),
-                    JobState::Detach(name.clone()).into(),
-                );
+                let state = JobState::Send {
+                    requests: self.prepare_requests(txn_id),
+                    next: JobState::Detach(name.clone()).into(),
+                };
                 return Ok((state, Some(StatementTxn { txn_id, autocommit: true })));
             }
-            (TransactionControl::FinishPrepared(name, commits), None) => {
-                return self.finish_prepared(name, *commits);
+            (TransactionControl::FinishPrepared { gid: name, commit: is_commit }, None) => {
+                return self.finish_prepared(name, *is_commit);
             }
-            (TransactionControl::FinishPrepared(..), Some(txn_id)) => {
+            (TransactionControl::FinishPrepared { .. }, Some(txn_id)) => {
                 self.transactions.fail(txn_id);
-                return Err(SqlError::new(SqlState::ActiveSqlTransaction, "COMMIT PREPARED and ROLLBACK PREPARED cannot run inside a transaction block"));
+                return Err(SqlError::new(
+                    SqlState::ActiveSqlTransaction,
+                    "COMMIT PREPARED and ROLLBACK PREPARED cannot run inside a transaction block",
+                ));
             }
             (TransactionControl::Commit, None) => command_complete("COMMIT"),
             (
@@ -165,19 +169,23 @@ impl Gateway {
     /// Appends the row IDs of the locked tables to the select list, and defers OFFSET and LIMIT
     /// until after locking.
     pub(super) fn plan_locking_select(&mut self, query: &Query) -> SqlResult<JobState> {
-        let Some(first) = query.locks.first() else { return self.query(query, None) };
+        let Some(first_clause) = query.locks.first() else { return self.plan_query(query, None) };
         let QueryTerm::Select(select) = &query.first else {
-            return Err(SqlError::at(SqlState::FeatureNotSupported, first.span, "FOR UPDATE and FOR SHARE require a plain SELECT"));
+            return Err(SqlError::at(
+                SqlState::FeatureNotSupported,
+                first_clause.span,
+                "FOR UPDATE and FOR SHARE require a plain SELECT",
+            ));
         };
-        let groups = !select.group_by.is_empty() || select.having.is_some() || select.distinct;
-        if groups || !select.distinct_on.is_empty() || !query.rest.is_empty() {
+        let is_grouped = !select.group_by.is_empty() || select.having.is_some() || select.distinct;
+        if is_grouped || !select.distinct_on.is_empty() || !query.rest.is_empty() {
             let message = "FOR UPDATE and FOR SHARE are not allowed with GROUP BY, HAVING, \
              DISTINCT or set operations";
-            return Err(SqlError::at(SqlState::FeatureNotSupported, first.span, message));
+            return Err(SqlError::at(SqlState::FeatureNotSupported, first_clause.span, message));
         }
         let (mut select, mut targets, mut wait_policy) =
             (select.clone(), Vec::new(), LockWaitPolicy::Wait);
-        let tables = sources(&select.from).into_iter().filter_map(|source| {
+        let tables = flatten_from(&select.from).into_iter().filter_map(|source| {
             let TableRefKind::Named(table) = &source.kind else { return None };
             let is_cte = query.with.iter().any(|with| with.name.text == table.text);
             let definition = self.catalog.tables.get(&table.text).filter(|_| !is_cte)?;
@@ -185,10 +193,15 @@ impl Gateway {
         });
         let tables: Vec<(Ident, String)> = tables.collect();
         for lock in &query.locks {
-            if let Some(name) =
-                lock.tables.iter().find(|of| !tables.iter().any(|it| it.0.text == of.text))
+            if let Some(name) = lock
+                .tables
+                .iter()
+                .find(|locked_table| !tables.iter().any(|it| it.0.text == locked_table.text))
             {
-                let message = format!("relation \"{}\" in locking clause not found in FROM clause", name.text);
+                let message = format!(
+                    "relation \"{}\" in locking clause not found in FROM clause",
+                    name.text
+                );
                 return Err(SqlError::at(SqlState::UndefinedTable, name.span, message));
             }
             if lock.wait_policy != LockWaitPolicy::Wait {
@@ -199,7 +212,7 @@ impl Gateway {
         for (name, table) in &tables {
             let Some(strength) = lock_strength(&query.locks, name) else { continue };
             let column = Ident { text: "rowid".into(), span: name.span };
-            let kind = ExprKind::Column(Some(name.clone()), column);
+            let kind = ExprKind::Column { table: Some(name.clone()), name: column };
             row_id_items.push(SelectItem::Expr(Expr { kind, span: name.span, height: 1 }, None));
             targets.push(RowLockTarget {
                 table: table.as_str().into(),
@@ -221,7 +234,10 @@ impl Gateway {
         let mut bound = binder.bind(&unlimited)?;
         let output_width = bound.names.len() - targets.len();
         bound.names.truncate(output_width);
-        targets.iter_mut().zip(output_width..).for_each(|(target, at)| target.row_id_position = at);
+        targets
+            .iter_mut()
+            .zip(output_width..)
+            .for_each(|(target, position)| target.row_id_position = position);
         let read = self.plan_read(bound.plan, &binder.columns, false)?;
         let lock = LockingSelect {
             targets,
@@ -236,29 +252,33 @@ impl Gateway {
 }
 
 fn no_transaction_error(keyword: &str) -> SqlError {
-    SqlError::new(SqlState::NoActiveSqlTransaction, format!("{keyword} can only be used in transaction blocks"))
+    SqlError::new(
+        SqlState::NoActiveSqlTransaction,
+        format!("{keyword} can only be used in transaction blocks"),
+    )
 }
 
 /// Returns the strongest lock that any locking clause requests on a table.
 fn lock_strength(locks: &[LockingClause], name: &Ident) -> Option<LockStrength> {
     let applies = |lock: &&LockingClause| {
-        lock.tables.is_empty() || lock.tables.iter().any(|of| of.text == name.text)
+        lock.tables.is_empty()
+            || lock.tables.iter().any(|locked_table| locked_table.text == name.text)
     };
     locks.iter().filter(applies).map(|lock| lock.strength).max()
 }
 
 /// Flattens a FROM clause, including nested joins.
-fn sources(from: &[ast::TableWithJoins]) -> Vec<&ast::TableRef> {
-    let mut all = Vec::new();
+fn flatten_from(from: &[ast::TableWithJoins]) -> Vec<&ast::TableRef> {
+    let mut table_refs = Vec::new();
     for from in from {
         for source in core::iter::once(&from.first).chain(from.joins.iter().map(|it| &it.source)) {
             match &source.kind {
                 TableRefKind::NestedJoin(inner) => {
-                    all.extend(sources(core::slice::from_ref(inner)));
+                    table_refs.extend(flatten_from(core::slice::from_ref(inner)));
                 }
-                _ => all.push(source),
+                _ => table_refs.push(source),
             }
         }
     }
-    all
+    table_refs
 }

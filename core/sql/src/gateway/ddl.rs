@@ -33,8 +33,12 @@ pub(super) fn command_complete(tag: &str) -> JobState {
 pub(super) fn parse_choice<T: Copy>(keyword: &Ident, choices: &[(&str, T)]) -> SqlResult<T> {
     choices.iter().find(|it| it.0 == keyword.text).map(|it| it.1).ok_or_else(|| {
         let keywords: Vec<&str> = choices.iter().map(|it| it.0).collect();
-        SqlError::at(SqlState::InvalidParameterValue, keyword.span, format!("unrecognized option \"{}\"", keyword.text))
-            .hint(format!("expected one of: {}", keywords.join(", ")))
+        SqlError::at(
+            SqlState::InvalidParameterValue,
+            keyword.span,
+            format!("unrecognized option \"{}\"", keyword.text),
+        )
+        .hint(format!("expected one of: {}", keywords.join(", ")))
     })
 }
 
@@ -57,7 +61,11 @@ impl Gateway {
         if if_not_exists {
             return Ok(true);
         }
-        Err(SqlError::at(SqlState::DuplicateTable, name.span, format!("{object_kind} \"{}\" already exists", name.text)))
+        Err(SqlError::at(
+            SqlState::DuplicateTable,
+            name.span,
+            format!("{object_kind} \"{}\" already exists", name.text),
+        ))
     }
 
     pub(super) fn create_view(&mut self, create: &CreateView) -> SqlResult<JobState> {
@@ -68,7 +76,11 @@ impl Gateway {
         // Bind the query now to reject an invalid view at creation.
         let bound = Binder::new(&self.catalog, self.settings.dialect).bind(&create.query)?;
         if let Some(extra) = create.columns.get(bound.names.len()) {
-            return Err(SqlError::at(SqlState::SyntaxError, extra.span, "CREATE VIEW specifies more column names than columns"));
+            return Err(SqlError::at(
+                SqlState::SyntaxError,
+                extra.span,
+                "CREATE VIEW specifies more column names than columns",
+            ));
         }
         let view = View { columns: create.columns.clone(), query: create.query.clone() };
         self.catalog.views.insert(create.name.text.clone(), Rc::new(view));
@@ -81,35 +93,41 @@ impl Gateway {
         }
         let dialect = self.settings.dialect;
         let mut source = None;
-        let mut columns = self.columns(Vec::new(), create)?;
+        let mut columns = self.bind_columns(Vec::new(), create)?;
         if let Some(query) = &create.query {
             let mut binder = Binder::new(&self.catalog, dialect);
             let bound = binder.bind(query)?;
             if columns.is_empty() {
-                let kinds =
+                let data_types =
                     bound.plan.columns.iter().map(|id| binder.columns[*id as usize].data_type);
-                let kinds = kinds.map(|kind| {
-                    kind.unwrap_or(if dialect.is_sqlite() { Type::Any } else { Type::Text })
+                let data_types = data_types.map(|data_type| {
+                    data_type.unwrap_or(if dialect.is_sqlite() { Type::Any } else { Type::Text })
                 });
-                let new = |(name, kind): (&String, Type)| Column {
+                let make_column = |(name, data_type): (&String, Type)| Column {
                     name: name.clone(),
-                    data_type: kind,
+                    data_type: data_type,
                     not_null: false,
                     default: Value::Null,
                     is_identity: false,
                 };
-                columns = bound.names.iter().zip(kinds).map(new).collect();
+                columns = bound.names.iter().zip(data_types).map(make_column).collect();
             }
             if columns.len() != bound.names.len() {
-                let message =
-                    format!("query returns {} columns, but the table has {}", bound.names.len(), columns.len());
+                let message = format!(
+                    "query returns {} columns, but the table has {}",
+                    bound.names.len(),
+                    columns.len()
+                );
                 return Err(SqlError::at(SqlState::SyntaxError, create.name.span, message));
             }
             source = Some(self.plan_read(bound.plan, &binder.columns, false)?);
         }
         if columns.len() > limits::MAX_COLUMNS {
-            let message =
-                format!("table has {} columns, but tables can have at most {}", columns.len(), limits::MAX_COLUMNS);
+            let message = format!(
+                "table has {} columns, but tables can have at most {}",
+                columns.len(),
+                limits::MAX_COLUMNS
+            );
             return Err(SqlError::at(SqlState::TooManyColumns, create.name.span, message));
         }
         let mut table = Table {
@@ -127,7 +145,7 @@ impl Gateway {
         table.foreign_keys = self.bind_foreign_keys(&table, create)?;
         table.sharding = self.resolve_sharding(&table, create.sharding.as_ref())?;
         let table = self.with_checks(table, create)?;
-        self.sizes.insert(table.name.clone(), vec![0; self.settings.shards]);
+        self.row_counts.insert(table.name.clone(), vec![0; self.settings.shards]);
         self.sequences.insert(table.name.clone(), 1);
         self.catalog.tables.insert(table.name.clone(), Rc::clone(&table));
         let next_state = match source {
@@ -136,15 +154,22 @@ impl Gateway {
                 let positions = (0..table.columns.len()).collect();
                 JobState::Read(
                     read.into(),
-                    Continuation::Insert(Rc::clone(&table), positions, WriteOptions::default()),
+                    Continuation::Insert {
+                        table: Rc::clone(&table),
+                        positions,
+                        options: WriteOptions::default(),
+                    },
                 )
             }
         };
-        Ok(JobState::Send(self.broadcast(&ShardRequest::DefineTable(table)), Box::new(next_state)))
+        Ok(JobState::Send {
+            requests: self.broadcast(&ShardRequest::DefineTable(table)),
+            next: Box::new(next_state),
+        })
     }
 
     /// Appends the columns defined by `create`.
-    pub(super) fn columns(
+    pub(super) fn bind_columns(
         &self,
         mut columns: Vec<Column>,
         create: &CreateTable,
@@ -159,14 +184,20 @@ impl Gateway {
                 default = Binder::new(&self.catalog, self.settings.dialect).eval_constant(expr)?;
             }
             let name = spec.name.text.clone();
-            let (kind, auto_generated) = (spec.data_type, spec.is_identity);
-            if auto_generated && !kind.is_integer() && !matches!(kind, Type::Uuid | Type::Text) {
-                let message = format!("identity column type must be an integer, uuid or text, not {}", kind.name());
+            let (data_type, auto_generated) = (spec.data_type, spec.is_identity);
+            if auto_generated
+                && !data_type.is_integer()
+                && !matches!(data_type, Type::Uuid | Type::Text)
+            {
+                let message = format!(
+                    "identity column type must be an integer, uuid or text, not {}",
+                    data_type.name()
+                );
                 return Err(SqlError::at(SqlState::InvalidParameterValue, spec.name.span, message));
             }
             columns.push(Column {
                 name,
-                data_type: kind,
+                data_type: data_type,
                 not_null: spec.not_null,
                 default,
                 is_identity: auto_generated,
@@ -185,27 +216,31 @@ impl Gateway {
         let columns =
             names.iter().map(|it| column_position(table, it)).collect::<SqlResult<Vec<usize>>>()?;
         if primary && table.indexes.iter().any(|it| it.primary) {
-            return Err(SqlError::at(SqlState::InvalidTableDefinition, names[0].span, "multiple primary keys are not allowed"));
+            return Err(SqlError::at(
+                SqlState::InvalidTableDefinition,
+                names[0].span,
+                "multiple primary keys are not allowed",
+            ));
         }
-        if let ([at], true) = (&*columns, primary)
+        if let ([position], true) = (&*columns, primary)
             && create
                 .columns
-                .get(*at)
+                .get(*position)
                 .is_some_and(|it| it.can_alias_rowid && it.name.text == names[0].text)
         {
-            table.rowid_alias = Some(*at);
+            table.rowid_alias = Some(*position);
         }
         // SQLite lets the columns of a primary key be NULL.
         if primary && !self.settings.dialect.is_sqlite() {
-            columns
-                .iter()
-                .for_each(|at| table.columns[*at].not_null = table.rowid_alias != Some(*at));
+            columns.iter().for_each(|position| {
+                table.columns[*position].not_null = table.rowid_alias != Some(*position)
+            });
         }
-        let joined: Vec<&str> = names.iter().map(|it| it.text.as_str()).collect();
+        let column_names: Vec<&str> = names.iter().map(|it| it.text.as_str()).collect();
         let name = if primary {
             format!("{}_pkey", table.name)
         } else {
-            format!("{}_{}_key", table.name, joined.join("_"))
+            format!("{}_{}_key", table.name, column_names.join("_"))
         };
         if !table.indexes.iter().any(|it| it.name == name) {
             table.indexes.push(Index {
@@ -228,10 +263,10 @@ impl Gateway {
         mut table: Table,
         create: &CreateTable,
     ) -> SqlResult<Rc<Table>> {
-        let plain_table = Rc::new(table.clone());
+        let table_without_checks = Rc::new(table.clone());
         for check in &create.checks {
             let mut binder = Binder::new(&self.catalog, self.settings.dialect);
-            let (plan, scope) = binder.bind_dml_target(&plain_table, None, &[])?;
+            let (plan, scope) = binder.bind_dml_target(&table_without_checks, None, &[])?;
             let columns = plan.columns;
             let condition = binder.bind_predicate(check, &scope)?;
             let compiled = compile_scalar(&condition, &columns);
@@ -271,7 +306,7 @@ impl Gateway {
             names.iter().map(|it| column_position(&table, it)).collect()
         };
         let name = create.name.text.clone();
-        let mut new = (*table).clone();
+        let mut new_table = (*table).clone();
         let mut index = Index {
             name: name.clone(),
             columns: positions(&create.columns)?,
@@ -285,24 +320,30 @@ impl Gateway {
         if create.scope != IndexScope::Local {
             // A global index is stored as a table of the same name.
             self.check_name_conflict(&create.name, false)?;
-            let others = table.indexes.iter().filter(|it| it.scope != IndexScope::Local);
-            if others.count() >= limits::MAX_GLOBAL_INDEXES {
-                let message =
-                    format!("tables can have at most {} global indexes", limits::MAX_GLOBAL_INDEXES);
-                return Err(SqlError::at(SqlState::ProgramLimitExceeded, create.name.span, message));
+            let global_indexes = table.indexes.iter().filter(|it| it.scope != IndexScope::Local);
+            if global_indexes.count() >= limits::MAX_GLOBAL_INDEXES {
+                let message = format!(
+                    "tables can have at most {} global indexes",
+                    limits::MAX_GLOBAL_INDEXES
+                );
+                return Err(SqlError::at(
+                    SqlState::ProgramLimitExceeded,
+                    create.name.span,
+                    message,
+                ));
             }
         }
         index.backing_table = self.global_index_table(&table, &index);
         let needs_rows = index.backing_table.is_some() || index.partial.is_some();
-        new.indexes.push(index);
+        new_table.indexes.push(index);
         if needs_rows {
             return Ok(JobState::Read(
                 self.plan_full_scan(&table)?.into(),
-                Continuation::CreateIndex(Rc::new(new), name),
+                Continuation::CreateIndex { table: Rc::new(new_table), index_name: name },
             ));
         }
         if !create.unique {
-            return self.finish_create_index(Rc::new(new), &name, &[]);
+            return self.finish_create_index(Rc::new(new_table), &name, &[]);
         }
         // Duplicates may be on different shards, so finding them takes a distributed query.
         let quoted = |name: &str| format!("\"{}\"", name.replace('"', "\"\""));
@@ -316,12 +357,18 @@ impl Gateway {
         );
         let statements = crate::parse::parse(&text, self.settings.dialect)?;
         let Some((Statement::Query(query), _)) = statements.first() else {
-            return Err(SqlError::new(SqlState::InternalError, "could not build the query for duplicate keys"));
+            return Err(SqlError::new(
+                SqlState::InternalError,
+                "could not build the query for duplicate keys",
+            ));
         };
         let mut binder = Binder::new(&self.catalog, self.settings.dialect);
         let plan = binder.bind(query)?.plan;
         let read = self.plan_read(plan, &binder.columns, false)?;
-        Ok(JobState::Read(read.into(), Continuation::CreateIndex(Rc::new(new), name)))
+        Ok(JobState::Read(
+            read.into(),
+            Continuation::CreateIndex { table: Rc::new(new_table), index_name: name },
+        ))
     }
 
     /// Installs and backfills a new index, unless `rows` reveal a unique violation.
@@ -359,13 +406,13 @@ impl Gateway {
         Ok(command_complete("REINDEX"))
     }
 
-    pub(super) fn drop(&mut self, drop: &DropStatement) -> SqlResult<JobState> {
-        let name = &drop.name.text;
-        let (keyword, other) = match drop.object_type {
+    pub(super) fn drop_object(&mut self, drop_object: &DropStatement) -> SqlResult<JobState> {
+        let name = &drop_object.name.text;
+        let (keyword, actual_kind) = match drop_object.object_type {
             ObjectType::Table => {
-                self.check_not_referenced(&drop.name)?;
+                self.check_not_referenced(&drop_object.name)?;
                 if let Some(table) = self.catalog.tables.remove(name) {
-                    self.sizes.remove(name);
+                    self.row_counts.remove(name);
                     self.statistics.remove(name);
                     self.sequences.retain(|it, _| it.split('\0').next() != Some(name));
                     let mut rounds = vec![self.broadcast(&ShardRequest::DropTable(name.clone()))];
@@ -382,37 +429,45 @@ impl Gateway {
             }
             ObjectType::Index => {
                 if let Some(table) = self.catalog.table_of_index(name) {
-                    let mut new = (**table).clone();
-                    if new.indexes.iter().any(|it| it.name == *name && it.primary) {
-                        return Err(SqlError::at(SqlState::DependentObjectsStillExist,
-                            drop.name.span,
+                    let mut new_table = (**table).clone();
+                    if new_table.indexes.iter().any(|it| it.name == *name && it.primary) {
+                        return Err(SqlError::at(
+                            SqlState::DependentObjectsStillExist,
+                            drop_object.name.span,
                             "cannot drop the index of a primary key",
                         ));
                     }
-                    let dropped = new.indexes.iter().filter(|it| it.name == *name);
+                    let dropped = new_table.indexes.iter().filter(|it| it.name == *name);
                     let mut rounds: Vec<_> =
                         dropped.filter_map(|it| self.drop_global_index(it)).collect();
-                    new.indexes.retain(|it| it.name != *name);
-                    let new = Rc::new(new);
-                    self.catalog.tables.insert(new.name.clone(), Rc::clone(&new));
-                    rounds.push(self.broadcast(&ShardRequest::DefineTable(new)));
+                    new_table.indexes.retain(|it| it.name != *name);
+                    let new_table = Rc::new(new_table);
+                    self.catalog.tables.insert(new_table.name.clone(), Rc::clone(&new_table));
+                    rounds.push(self.broadcast(&ShardRequest::DefineTable(new_table)));
                     return Ok(send_rounds(rounds, "DROP INDEX"));
                 }
                 ("index", None)
             }
         };
-        if let Some(other) = other {
+        if let Some(actual_kind) = actual_kind {
             let message = format!("\"{name}\" is not a {keyword}");
-            return Err(SqlError::at(SqlState::WrongObjectType, drop.name.span, message)
-                .hint(format!("use DROP {} to remove a {other}", other.to_uppercase())));
+            return Err(SqlError::at(SqlState::WrongObjectType, drop_object.name.span, message)
+                .hint(format!(
+                    "use DROP {} to remove a {actual_kind}",
+                    actual_kind.to_uppercase()
+                )));
         }
-        if drop.if_exists {
+        if drop_object.if_exists {
             return Ok(command_complete(&format!("DROP {}", keyword.to_uppercase())));
         }
-        let state = match drop.object_type {
+        let state = match drop_object.object_type {
             ObjectType::Table | ObjectType::View => SqlState::UndefinedTable,
             ObjectType::Index => SqlState::UndefinedObject,
         };
-        Err(SqlError::at(state, drop.name.span, format!("{keyword} \"{name}\" does not exist")))
+        Err(SqlError::at(
+            state,
+            drop_object.name.span,
+            format!("{keyword} \"{name}\" does not exist"),
+        ))
     }
 }

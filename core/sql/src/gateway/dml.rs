@@ -8,7 +8,7 @@ use super::read::QueryExecution;
 use super::row_locks::{RowLocker, changes_unique_key};
 use super::ssi::predicate_locks;
 use super::write::{RowChanges, WriteExecution, WriteOptions};
-use super::{Gateway, Reply, default};
+use super::{Gateway, Reply, column_defaults};
 use crate::SqlState;
 use crate::bind::Binder;
 use crate::catalog::Table;
@@ -44,17 +44,28 @@ pub(super) enum Continuation {
     /// Lock the rows before running the wrapped continuation.
     LockRows(Box<RowLocker>),
     /// Insert the rows; `positions` gives the target column of each value.
-    Insert(Rc<Table>, Vec<usize>, WriteOptions),
+    Insert {
+        table: Rc<Table>,
+        positions: Vec<usize>,
+        options: WriteOptions,
+    },
     /// Each row holds the old values, the row ID, new values for the listed columns, and joined
     /// columns for RETURNING.
-    Update(Rc<Table>, Vec<usize>, WriteOptions),
+    Update {
+        table: Rc<Table>,
+        positions: Vec<usize>,
+        options: WriteOptions,
+    },
     /// Each row holds the shard key and row ID, or the whole row if `full_rows` is set.
     Delete(Rc<Table>, WriteOptions),
     /// Resume a write that was evaluating ON CONFLICT or RETURNING.
     Write(Box<WriteExecution>),
     /// Finish building the named index. The rows are the whole table for a global or partial index,
     /// and otherwise duplicate keys, which fail the statement.
-    CreateIndex(Rc<Table>, String),
+    CreateIndex {
+        table: Rc<Table>,
+        index_name: String,
+    },
 }
 
 impl Gateway {
@@ -64,23 +75,29 @@ impl Gateway {
         &self,
         plan: LogicalPlan,
         column_info: &[ColumnInfo],
-        explains: bool,
+        is_explain: bool,
     ) -> SqlResult<QueryExecution> {
         let plan = push_down_filters(plan, Vec::new());
         let (shards, dialect) = (self.settings.shards, self.settings.dialect);
-        let keep_plan = explains || self.settings.keep_plans;
-        let mut planner =
-            Planner::new(shards, (&self.sizes, &self.statistics), column_info, dialect, keep_plan);
-        (planner.forced_join, planner.rewrites) = (self.options().join, self.options().rewrites);
-        let schedule = planner.schedule(&plan)?;
-        let mut read = QueryExecution::new(schedule, self.settings);
+        let keep_plan = is_explain || self.settings.keep_plans;
+        let mut planner = Planner::new(
+            shards,
+            (&self.row_counts, &self.statistics),
+            column_info,
+            dialect,
+            keep_plan,
+        );
+        (planner.forced_join, planner.rewrites) =
+            (self.options().forced_join, self.options().rewrites);
+        let distributed_plan = planner.build_plan(&plan)?;
+        let mut read = QueryExecution::new(distributed_plan, self.settings);
         if self.is_serializable() {
             read.predicate_locks = predicate_locks(&plan);
         }
         Ok(read)
     }
 
-    pub(super) fn query(
+    pub(super) fn plan_query(
         &mut self,
         query: &Query,
         explain: Option<ExplainOptions>,
@@ -90,7 +107,7 @@ impl Gateway {
                 return self.plan_locking_select(query);
             }
             let query = Query { locks: Vec::new(), ..query.clone() };
-            return self.query(&query, explain);
+            return self.plan_query(&query, explain);
         }
         if explain.is_none()
             && let Some(state) = self.cached_plan(query)
@@ -121,38 +138,42 @@ impl Gateway {
             let message = format!("cannot modify view \"{}\"", name.text);
             return Err(SqlError::at(SqlState::WrongObjectType, name.span, message));
         }
-        let error = SqlError::at(SqlState::UndefinedTable, name.span, format!("relation \"{}\" does not exist", name.text));
+        let error = SqlError::at(
+            SqlState::UndefinedTable,
+            name.span,
+            format!("relation \"{}\" does not exist", name.text),
+        );
         Err(error.with_suggestion(shardlab_base::text::nearest(
             &name.text,
             self.catalog.relation_names(),
         )))
     }
 
-    pub(super) fn insert(&mut self, insert: &Insert) -> SqlResult<JobState> {
-        let table = self.resolve_table(&insert.table)?;
-        let on_conflict = insert.on_conflict.as_ref();
-        let alias = insert.alias.as_ref();
+    pub(super) fn plan_insert(&mut self, plan_insert: &Insert) -> SqlResult<JobState> {
+        let table = self.resolve_table(&plan_insert.table)?;
+        let on_conflict = plan_insert.on_conflict.as_ref();
+        let alias = plan_insert.alias.as_ref();
         let mut binder = Binder::new(&self.catalog, self.settings.dialect);
         let (plan, scope) = binder.bind_dml_target(&table, alias, &[])?;
         let options = WriteOptions {
-            conflict: insert.conflict,
+            conflict: plan_insert.conflict,
             on_conflict: on_conflict
                 .map(|it| self.bind_on_conflict(&table, alias, it))
                 .transpose()?,
-            returning: binder.bind_returning(&scope, &plan.columns, &insert.returning)?,
+            returning: binder.bind_returning(&scope, &plan.columns, &plan_insert.returning)?,
             full_rows: false,
         };
-        let positions = if insert.columns.is_empty() {
+        let positions = if plan_insert.columns.is_empty() {
             (0..table.columns.len()).collect()
         } else {
-            insert
+            plan_insert
                 .columns
                 .iter()
                 .map(|name| column_position(&table, name))
                 .collect::<SqlResult<Vec<usize>>>()?
         };
-        let Some(rows) = &insert.rows else {
-            let inserted = match &insert.csv {
+        let Some(rows) = &plan_insert.rows else {
+            let inserted = match &plan_insert.csv {
                 Some(csv) => self.parse_copy_rows(&table, &positions, csv)?,
                 None => vec![self.build_row(&table, &[], &[])?],
             };
@@ -163,33 +184,35 @@ impl Gateway {
         };
         let mut binder = Binder::new(&self.catalog, self.settings.dialect);
         binder.is_insert_source = matches!(rows.first, QueryTerm::Values(..));
-        let bound = binder.bind(&default::expand_values(rows, &table, &positions))?;
-        let (given, expected) = (bound.names.len(), positions.len());
-        if given > expected
-            || given < expected && (!insert.columns.is_empty() || self.settings.dialect.is_sqlite())
+        let bound = binder.bind(&column_defaults::expand_values(rows, &table, &positions))?;
+        let (value_count, column_count) = (bound.names.len(), positions.len());
+        if value_count > column_count
+            || value_count < column_count
+                && (!plan_insert.columns.is_empty() || self.settings.dialect.is_sqlite())
         {
-            let message =
-                format!("INSERT into \"{}\" has {given} expressions for {expected} target columns", table.name);
-            return Err(SqlError::at(SqlState::SyntaxError, insert.table.span, message));
+            let message = format!(
+                "INSERT into \"{}\" has {value_count} expressions for {column_count} target columns",
+                table.name
+            );
+            return Err(SqlError::at(SqlState::SyntaxError, plan_insert.table.span, message));
         }
         let read = self.plan_read(bound.plan, &binder.columns, false)?;
-        Ok(JobState::Read(read.into(), Continuation::Insert(table, positions, options)))
+        Ok(JobState::Read(read.into(), Continuation::Insert { table, positions, options }))
     }
 
     fn parse_copy_rows(
         &mut self,
         table: &Table,
         positions: &[usize],
-        given: &CopyData,
+        copy_data: &CopyData,
     ) -> SqlResult<Vec<Row>> {
-        let (mut rows, mut skip_header) = (Vec::new(), given.header);
-        csv::read(&given.text, &mut |cells| {
+        let (mut rows, mut skip_header) = (Vec::new(), copy_data.header);
+        csv::read(&copy_data.text, &mut |cells| {
             if cells.len() != positions.len() {
-                return Err(SqlError::new(SqlState::BadCopyFileFormat, format!(
-                    "expected {} fields, found {}",
-                    positions.len(),
-                    cells.len()
-                )));
+                return Err(SqlError::new(
+                    SqlState::BadCopyFileFormat,
+                    format!("expected {} fields, found {}", positions.len(), cells.len()),
+                ));
             }
             if !core::mem::take(&mut skip_header) {
                 rows.push(self.build_row(table, positions, cells)?);
@@ -207,15 +230,20 @@ impl Gateway {
         let mut change = RowChanges::default();
         let (table, options, command) = match continuation {
             Continuation::Return(columns) => {
-                let done = format!("SELECT {}", rows.len());
+                let command_tag = format!("SELECT {}", rows.len());
                 return Ok(JobState::Done(Reply {
                     columns,
                     rows,
-                    command_tag: done,
+                    command_tag: command_tag,
                     ..Reply::default()
                 }));
             }
-            Continuation::ExplainAnalyze(_) => return Err(SqlError::new(SqlState::InternalError, "EXPLAIN ANALYZE has no plan to report")),
+            Continuation::ExplainAnalyze(_) => {
+                return Err(SqlError::new(
+                    SqlState::InternalError,
+                    "EXPLAIN ANALYZE has no plan to report",
+                ));
+            }
             Continuation::AlterTable(alteration) => return self.alter_table(*alteration, rows),
             Continuation::LockingSelect(lock) => {
                 let (output_width, offset) = (lock.names.len(), lock.offset as usize);
@@ -230,21 +258,21 @@ impl Gateway {
                 locker.accept_rows(rows);
                 return Ok(JobState::LockRows(locker));
             }
-            Continuation::CreateIndex(table, name) => {
+            Continuation::CreateIndex { table, index_name: name } => {
                 return self.finish_create_index(table, &name, &rows);
             }
             Continuation::Write(mut write) => {
                 write.accept_rows(self, rows)?;
                 return Ok(JobState::Write(write));
             }
-            Continuation::Insert(table, positions, options) => {
+            Continuation::Insert { table, positions, options } => {
                 for row in &rows {
                     change.inserted.push(self.build_row(&table, &positions, row)?);
                 }
                 change.writes_unique_keys = true;
                 (table, options, "INSERT")
             }
-            Continuation::Update(table, positions, options) => {
+            Continuation::Update { table, positions, options } => {
                 let width = table.columns.len();
                 let needs_old_rows = self.is_serializable()
                     || self.catalog.has_foreign_key_links(&table.name)
@@ -253,8 +281,8 @@ impl Gateway {
                     change.writes_unique_keys |= changes_unique_key(&table, &positions, row);
                     change.deleted.push((self.shard_of(&table, row), as_row_id(&row[width])));
                     let mut new = row[..=width].to_vec();
-                    for (at, value) in positions.iter().zip(&row[width + 1..]) {
-                        new[*at] = value.clone();
+                    for (position, value) in positions.iter().zip(&row[width + 1..]) {
+                        new[*position] = value.clone();
                     }
                     if needs_old_rows {
                         change.before_update.push(row[..=width].into());
@@ -290,38 +318,47 @@ impl Gateway {
 
     /// Builds a row from the `values` for `positions`, filling in defaults, generated values
     /// and the row ID.
-    fn build_row(&mut self, table: &Table, positions: &[usize], given: &[Value]) -> SqlResult<Row> {
+    fn build_row(
+        &mut self,
+        table: &Table,
+        positions: &[usize],
+        values: &[Value],
+    ) -> SqlResult<Row> {
         let mut row: Vec<Value> = table.columns.iter().map(|it| it.default.clone()).collect();
-        for (at, value) in positions.iter().zip(given) {
-            row[*at] = value.clone();
+        for (position, value) in positions.iter().zip(values) {
+            row[*position] = value.clone();
         }
-        for (at, column) in table.columns.iter().enumerate() {
-            if column.is_identity && row[at].is_null() && table.rowid_alias != Some(at) {
+        for (position, column) in table.columns.iter().enumerate() {
+            if column.is_identity && row[position].is_null() && table.rowid_alias != Some(position)
+            {
                 let name = format!("{}\0{}", table.name, column.name);
-                let next = self.sequences.entry(name.clone()).or_default();
-                *next += 1;
-                row[at] = if column.data_type.is_integer() {
-                    Value::Integer(*next)
+                let sequence = self.sequences.entry(name.clone()).or_default();
+                *sequence += 1;
+                row[position] = if column.data_type.is_integer() {
+                    Value::Integer(*sequence)
                 } else {
-                    uuid(&name, *next)?
+                    uuid(&name, *sequence)?
                 };
             }
         }
-        let next = self.sequences.entry(table.name.clone()).or_insert(1);
-        let mut row_id = *next;
-        if let Some(at) = table.rowid_alias {
-            match apply_numeric_affinity(&row[at]) {
-                Value::Null => row[at] = Value::Integer(row_id),
+        let sequence = self.sequences.entry(table.name.clone()).or_insert(1);
+        let mut row_id = *sequence;
+        if let Some(position) = table.rowid_alias {
+            match apply_numeric_affinity(&row[position]) {
+                Value::Null => row[position] = Value::Integer(row_id),
                 Value::Integer(explicit_id) => row_id = explicit_id,
                 _ => {
-                    return Err(SqlError::new(SqlState::DatatypeMismatch, format!(
-                        "column \"{}\" requires an integer value",
-                        table.columns[at].name
-                    )));
+                    return Err(SqlError::new(
+                        SqlState::DatatypeMismatch,
+                        format!(
+                            "column \"{}\" requires an integer value",
+                            table.columns[position].name
+                        ),
+                    ));
                 }
             }
         }
-        *next = (*next).max(row_id.saturating_add(1));
+        *sequence = (*sequence).max(row_id.saturating_add(1));
         row.push(Value::Integer(row_id));
         self.coerce_and_validate(table, row)
     }
@@ -333,7 +370,10 @@ impl Gateway {
         for (value, column) in row.iter_mut().zip(&table.columns) {
             if value.is_null() {
                 if column.not_null {
-                    let message = format!("null value in column \"{}\" of relation \"{}\" violates not-null constraint", column.name, table.name);
+                    let message = format!(
+                        "null value in column \"{}\" of relation \"{}\" violates not-null constraint",
+                        column.name, table.name
+                    );
                     return Err(SqlError::new(SqlState::NotNullViolation, message));
                 }
                 continue;
@@ -345,17 +385,21 @@ impl Gateway {
                 coerced.map_err(|it| it.with_context(&column.name))?
             };
         }
-        if let (Some(at), Some(last)) = (table.rowid_alias, row.len().checked_sub(1)) {
-            row[last] = row[at].clone();
+        if let (Some(position), Some(last)) = (table.rowid_alias, row.len().checked_sub(1)) {
+            row[last] = row[position].clone();
         }
-        let meter = ResourceMeter::new(self.settings.work_limit).with_watch(self.settings.budget);
-        let run = Executor { dialect, store: None, stage_outputs: &[], outer: None, meter: &meter };
+        let meter = ResourceMeter::new(self.settings.work_limit).with_budget(self.settings.budget);
+        let executor =
+            Executor { dialect, store: None, stage_outputs: &[], outer: None, meter: &meter };
         for (check_text, check) in &table.checks {
-            if run.evaluate_predicate(check, &row)? == Some(false) {
-                return Err(SqlError::new(SqlState::CheckViolation, format!(
-                    "new row for relation \"{}\" violates check constraint: {check_text}",
-                    table.name
-                )));
+            if executor.evaluate_predicate(check, &row)? == Some(false) {
+                return Err(SqlError::new(
+                    SqlState::CheckViolation,
+                    format!(
+                        "new row for relation \"{}\" violates check constraint: {check_text}",
+                        table.name
+                    ),
+                ));
             }
         }
         for partial in table.indexes.iter().filter_map(|it| it.partial.as_ref()) {
@@ -366,16 +410,16 @@ impl Gateway {
 }
 
 /// Generates a deterministic version 4 UUID.
-fn uuid(column: &str, number: i64) -> SqlResult<Value> {
-    let mut rng = Rng::derive(StableHasher::of(&Value::text(column)), number as u64);
+fn uuid(column: &str, sequence_value: i64) -> SqlResult<Value> {
+    let mut rng = Rng::derive(StableHasher::of(&Value::text(column)), sequence_value as u64);
     // Set the version and variant bits (RFC 9562).
     let (high, low) = (rng.next_u64() & !0xf000 | 0x4000, rng.next_u64() >> 2 | 1 << 63);
     cast(&Value::text(&format!("{high:016x}{low:016x}")), Type::Uuid, Dialect::Postgres)
 }
 
 /// Applies SQLite's type affinity: a value is converted only if that is lossless.
-fn apply_sqlite_affinity(value: &Value, kind: Type) -> Value {
-    match (kind, value) {
+fn apply_sqlite_affinity(value: &Value, data_type: Type) -> Value {
+    match (data_type, value) {
         (Type::Any, _) => value.clone(),
         (Type::Text, Value::Integer(_) | Value::Real(_)) => {
             Value::Text(value.to_text(Dialect::Sqlite).into())
@@ -386,14 +430,14 @@ fn apply_sqlite_affinity(value: &Value, kind: Type) -> Value {
             other => other,
         },
         (_, Value::Real(number)) => {
-            let whole = *number as i64;
-            if whole as f64 == *number { Value::Integer(whole) } else { value.clone() }
+            let integer = *number as i64;
+            if integer as f64 == *number { Value::Integer(integer) } else { value.clone() }
         }
         _ => apply_numeric_affinity(value),
     }
 }
 
-pub(super) fn filtered(plan: LogicalPlan, condition: PlanExpr) -> LogicalPlan {
+pub(super) fn with_filter(plan: LogicalPlan, condition: PlanExpr) -> LogicalPlan {
     let columns = plan.columns.clone();
     // Split the conjunction so that each conjunct can select an index or become a join key.
     let terms = if let PlanExpr::And(terms) = condition { terms } else { vec![condition] };
@@ -406,7 +450,8 @@ pub(super) fn as_row_id(value: &Value) -> i64 {
 
 pub(super) fn column_position(table: &Table, name: &Ident) -> SqlResult<usize> {
     table.column_position(&name.text).ok_or_else(|| {
-        let message = format!("column \"{}\" of relation \"{}\" does not exist", name.text, table.name);
+        let message =
+            format!("column \"{}\" of relation \"{}\" does not exist", name.text, table.name);
         let names = table.columns.iter().map(|it| it.name.as_str());
         SqlError::at(SqlState::UndefinedColumn, name.span, message)
             .with_suggestion(shardlab_base::text::nearest(&name.text, names))

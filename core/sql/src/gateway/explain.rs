@@ -24,22 +24,22 @@ impl QueryExecution {
     pub(super) fn explain_output(
         &self,
         explain: ExplainOptions,
-        run: Option<(usize, &Traffic)>,
+        actual: Option<(usize, &Traffic)>,
     ) -> Reply {
         if explain.json {
-            let measured = run.map(|(count, Traffic { rounds, messages, rows, bytes, .. })| {
+            let actual_json = actual.map(|(count, Traffic { rounds, messages, rows, bytes, .. })| {
                 format!(r#","rows":{count},"traffic":{{"rounds":{rounds},"messages":{messages},"rows":{rows},"bytes":{bytes}}}"#)
             });
-            let plan = self.json(&self.plan().children);
+            let plan = self.nodes_to_json(&self.explain_tree().children);
             return explain_reply(vec![format!(
                 r#"{{"plan":{plan}{}}}"#,
-                measured.unwrap_or_default()
+                actual_json.unwrap_or_default()
             )]);
         }
-        let mut plan = self.plan().clone();
+        let mut plan = self.explain_tree().clone();
         self.annotate(&mut plan);
         let mut lines = plan.lines();
-        if let Some((rows, traffic)) = run {
+        if let Some((rows, traffic)) = actual {
             lines.push(format!("Execution: {rows} rows returned; {}", traffic.summary()));
         }
         explain_reply(lines)
@@ -61,16 +61,17 @@ impl QueryExecution {
     }
 
     fn annotate(&self, node: &mut ExplainNode) {
-        if let Some(sent) = self.stats_for(node) {
-            node.text += &format!("; actual: {} rows", sent.iter().map(|it| it.rows).sum::<u64>());
-            for it in sent {
-                node.text += &format!(", {} from n{}", it.rows, it.shard + 1);
+        if let Some(shard_stats) = self.stats_for(node) {
+            node.text +=
+                &format!("; actual: {} rows", shard_stats.iter().map(|it| it.rows).sum::<u64>());
+            for stats in shard_stats {
+                node.text += &format!(", {} from n{}", stats.rows, stats.shard + 1);
             }
         }
         node.children.iter_mut().for_each(|it| self.annotate(it));
     }
 
-    fn json(&self, nodes: &[ExplainNode]) -> String {
+    fn nodes_to_json(&self, nodes: &[ExplainNode]) -> String {
         let shard = |StageStats { shard, rows, bytes, .. }: &StageStats| {
             format!(r#"{{"shard":"n{}","rows":{rows},"bytes":{bytes}}}"#, shard + 1)
         };
@@ -84,11 +85,11 @@ impl QueryExecution {
                 }
             }
             object.push('"');
-            if let Some(sent) = self.stats_for(node) {
-                let sent: Vec<String> = sent.iter().map(shard).collect();
-                object += &format!(r#","actual":[{}]"#, sent.join(","));
+            if let Some(shard_stats) = self.stats_for(node) {
+                let shard_stats: Vec<String> = shard_stats.iter().map(shard).collect();
+                object += &format!(r#","actual":[{}]"#, shard_stats.join(","));
             }
-            objects.push(format!(r#"{object},"inputs":{}}}"#, self.json(&node.children)));
+            objects.push(format!(r#"{object},"inputs":{}}}"#, self.nodes_to_json(&node.children)));
         }
         format!("[{}]", objects.join(","))
     }

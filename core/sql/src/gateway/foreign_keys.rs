@@ -35,22 +35,22 @@ impl Catalog {
         &'c self,
         table: &'c str,
     ) -> impl Iterator<Item = (&'c Rc<Table>, &'c ForeignKeyConstraint)> {
-        let all =
+        let foreign_keys =
             self.tables.values().flat_map(|it| it.foreign_keys.iter().map(move |key| (it, key)));
-        all.filter(move |(_, key)| key.table == table)
+        foreign_keys.filter(move |(_, key)| key.table == table)
     }
 
     /// Whether the table is the parent or child of any foreign key.
     #[must_use]
     pub fn has_foreign_key_links(&self, table: &str) -> bool {
-        self.tables.values().any(|it| {
-            let is_referenced = it.foreign_keys.iter().any(|key| key.table == table);
-            is_referenced || it.name == table && !it.foreign_keys.is_empty()
+        self.tables.values().any(|child| {
+            let is_referenced = child.foreign_keys.iter().any(|key| key.table == table);
+            is_referenced || child.name == table && !child.foreign_keys.is_empty()
         })
     }
 }
 
-fn name(text: &str) -> Ident {
+fn ident(text: &str) -> Ident {
     Ident { text: text.into(), span: Span::default() }
 }
 
@@ -61,23 +61,28 @@ fn expr(kind: ExprKind) -> Expr {
     Expr { kind, span: Span::default(), height: GENERATED_EXPR_HEIGHT }
 }
 
-fn column(table: &Table, at: usize) -> Expr {
-    expr(ExprKind::Column(None, name(&table.columns[at].name)))
+fn column(table: &Table, position: usize) -> Expr {
+    expr(ExprKind::Column { table: None, name: ident(&table.columns[position].name) })
 }
 
 /// Builds the predicate `(columns) IN (keys)`.
 fn key_predicate(table: &Table, columns: &[usize], keys: &[Vec<Value>]) -> Expr {
-    if let [at] = columns {
+    if let [position] = columns {
         let keys = keys.iter().map(|key| expr(ExprKind::Literal(key[0].clone())));
-        return expr(ExprKind::InList(column(table, *at).into(), keys.collect(), false));
+        return expr(ExprKind::InList {
+            operand: column(table, *position).into(),
+            list: keys.collect(),
+            negated: false,
+        });
     }
-    let equal = |(at, value): (&usize, &Value)| {
+    let equal = |(position, value): (&usize, &Value)| {
         let value = expr(ExprKind::Literal(value.clone()));
         let rest = vec![(BinaryOp::Compare(Comparison::Equal), value)];
-        expr(ExprKind::Chain(column(table, *at).into(), rest))
+        expr(ExprKind::Chain(column(table, *position).into(), rest))
     };
-    let all = |key: &Vec<Value>| expr(ExprKind::And(columns.iter().zip(key).map(equal).collect()));
-    expr(ExprKind::Or(keys.iter().map(all).collect()))
+    let matches_key =
+        |key: &Vec<Value>| expr(ExprKind::And(columns.iter().zip(key).map(equal).collect()));
+    expr(ExprKind::Or(keys.iter().map(matches_key).collect()))
 }
 
 fn select_for_key_share(
@@ -87,12 +92,15 @@ fn select_for_key_share(
     limit: Option<i64>,
 ) -> Statement {
     let span = Span::default();
-    let kind = TableRefKind::Named(name(&table.name));
+    let kind = TableRefKind::Named(ident(&table.name));
     let source = TableRef { kind, alias: None, columns: Vec::new(), lateral: false, span };
     let select = Select {
         distinct: false,
         distinct_on: Vec::new(),
-        items: columns.iter().map(|at| SelectItem::Expr(column(table, *at), None)).collect(),
+        items: columns
+            .iter()
+            .map(|position| SelectItem::Expr(column(table, *position), None))
+            .collect(),
         from: vec![TableWithJoins { first: source, joins: Vec::new() }],
         filter: Some(key_predicate(table, columns, keys)),
         group_by: Vec::new(),
@@ -100,7 +108,7 @@ fn select_for_key_share(
         windows: Vec::new(),
         span,
     };
-    let (strength, busy) = (LockStrength::KeyShare, LockWaitPolicy::Wait);
+    let (strength, wait_policy) = (LockStrength::KeyShare, LockWaitPolicy::Wait);
     Statement::Query(Query {
         with: Vec::new(),
         first: QueryTerm::Select(select.into()),
@@ -108,16 +116,16 @@ fn select_for_key_share(
         order_by: Vec::new(),
         limit: limit.map(|limit| expr(ExprKind::Literal(Value::Integer(limit)))),
         offset: None,
-        locks: vec![LockingClause { span, strength, tables: Vec::new(), wait_policy: busy }],
+        locks: vec![LockingClause { span, strength, tables: Vec::new(), wait_policy: wait_policy }],
     })
 }
 
-fn update(table: &Table, set: Vec<(Ident, Expr)>, filter: Expr) -> Statement {
+fn update(table: &Table, assignments: Vec<(Ident, Expr)>, filter: Expr) -> Statement {
     Statement::Update(Update {
         with: Vec::new(),
-        table: name(&table.name),
+        table: ident(&table.name),
         alias: None,
-        assignments: set,
+        assignments: assignments,
         from: Vec::new(),
         filter: Some(filter),
         conflict: crate::parse::statement::ConflictResolution::Fail,
@@ -130,14 +138,14 @@ fn distinct_keys<'r>(
     rows: impl Iterator<Item = &'r Row>,
     columns: &[usize],
 ) -> (Vec<Vec<Value>>, KeyInterner) {
-    let (mut all, mut seen) = (Vec::new(), KeyInterner::default());
+    let (mut keys, mut seen) = (Vec::new(), KeyInterner::default());
     for row in rows {
-        let key: Vec<Value> = columns.iter().map(|at| row[*at].clone()).collect();
+        let key: Vec<Value> = columns.iter().map(|position| row[*position].clone()).collect();
         if !key.iter().any(Value::is_null) && seen.intern(&key).1 {
-            all.push(key);
+            keys.push(key);
         }
     }
-    (all, seen)
+    (keys, seen)
 }
 
 impl Gateway {
@@ -159,35 +167,38 @@ impl Gateway {
         change: &RowChanges,
         command: &str,
     ) -> Vec<ForeignKeyAction> {
-        let mut all = Vec::new();
-        let old = || change.before_update.iter().chain(&change.deleted_rows);
+        let mut actions = Vec::new();
+        let old_rows = || change.before_update.iter().chain(&change.deleted_rows);
         for foreign_key in &table.foreign_keys {
-            let Some(other) = self.catalog.tables.get(&foreign_key.table) else { continue };
+            let Some(parent) = self.catalog.tables.get(&foreign_key.table) else { continue };
             // Keys that were already referenced need no check.
-            let (_, seen) = distinct_keys(old(), &foreign_key.columns);
-            let (mut new, _) = distinct_keys(change.inserted.iter(), &foreign_key.columns);
-            new.retain(|key| seen.find(key).is_none());
-            if !new.is_empty() {
+            let (_, seen) = distinct_keys(old_rows(), &foreign_key.columns);
+            let (mut new_keys, _) = distinct_keys(change.inserted.iter(), &foreign_key.columns);
+            new_keys.retain(|key| seen.find(key).is_none());
+            if !new_keys.is_empty() {
                 let message = format!(
                     "insert or update on table \"{}\" violates foreign key constraint \"{}\"",
                     table.name, foreign_key.name
                 );
-                let hint = format!("the key is not present in table \"{}\"", other.name);
-                let expected_rows = Some((new.len(), SqlError::new(SqlState::ForeignKeyViolation, message).hint(hint)));
+                let hint = format!("the key is not present in table \"{}\"", parent.name);
+                let expected_rows = Some((
+                    new_keys.len(),
+                    SqlError::new(SqlState::ForeignKeyViolation, message).hint(hint),
+                ));
                 let statement =
-                    select_for_key_share(other, &foreign_key.referenced_columns, &new, None);
-                all.push(ForeignKeyAction { statement, expected_rows });
+                    select_for_key_share(parent, &foreign_key.referenced_columns, &new_keys, None);
+                actions.push(ForeignKeyAction { statement, expected_rows });
             }
         }
-        for (other, foreign_key) in self.catalog.referencing(&table.name) {
+        for (child, foreign_key) in self.catalog.referencing(&table.name) {
             let (_, surviving_keys) =
                 distinct_keys(change.inserted.iter(), &foreign_key.referenced_columns);
-            let removed_rows: Vec<&Row> = old()
+            let removed_rows: Vec<&Row> = old_rows()
                 .filter(|row| {
                     let key = foreign_key
                         .referenced_columns
                         .iter()
-                        .map(|at| row[*at].clone())
+                        .map(|position| row[*position].clone())
                         .collect::<Vec<_>>();
                     surviving_keys.find(&key).is_none()
                 })
@@ -197,36 +208,42 @@ impl Gateway {
             if removed_keys.is_empty() {
                 continue;
             }
-            let deletes = command == "DELETE";
-            let action = if deletes { foreign_key.on_delete } else { foreign_key.on_update };
+            let is_delete = command == "DELETE";
+            let action = if is_delete { foreign_key.on_delete } else { foreign_key.on_update };
             match action {
                 ReferentialAction::Restrict => {
                     let message = format!(
                         "update or delete on table \"{}\" violates foreign key constraint \"{}\" on table \"{}\"",
-                        table.name, foreign_key.name, other.name
+                        table.name, foreign_key.name, child.name
                     );
                     let statement =
-                        select_for_key_share(other, &foreign_key.columns, &removed_keys, Some(1));
-                    all.push(ForeignKeyAction {
+                        select_for_key_share(child, &foreign_key.columns, &removed_keys, Some(1));
+                    actions.push(ForeignKeyAction {
                         statement,
-                        expected_rows: Some((0, SqlError::new(SqlState::ForeignKeyViolation, message))),
+                        expected_rows: Some((
+                            0,
+                            SqlError::new(SqlState::ForeignKeyViolation, message),
+                        )),
                     });
                 }
                 ReferentialAction::SetNull => {
-                    let set = foreign_key.columns.iter().map(|at| {
-                        (name(&other.columns[*at].name), expr(ExprKind::Literal(Value::Null)))
+                    let assignments = foreign_key.columns.iter().map(|position| {
+                        (
+                            ident(&child.columns[*position].name),
+                            expr(ExprKind::Literal(Value::Null)),
+                        )
                     });
-                    let filter = key_predicate(other, &foreign_key.columns, &removed_keys);
-                    let statement = update(other, set.collect(), filter);
-                    all.push(ForeignKeyAction { statement, expected_rows: None });
+                    let filter = key_predicate(child, &foreign_key.columns, &removed_keys);
+                    let statement = update(child, assignments.collect(), filter);
+                    actions.push(ForeignKeyAction { statement, expected_rows: None });
                 }
-                ReferentialAction::Cascade if deletes => {
-                    let filter = Some(key_predicate(other, &foreign_key.columns, &removed_keys));
-                    let table = name(&other.name);
+                ReferentialAction::Cascade if is_delete => {
+                    let filter = Some(key_predicate(child, &foreign_key.columns, &removed_keys));
+                    let table = ident(&child.name);
                     let (from, returning) = (Vec::new(), Vec::new());
                     let delete =
                         Delete { with: Vec::new(), table, alias: None, from, filter, returning };
-                    all.push(ForeignKeyAction {
+                    actions.push(ForeignKeyAction {
                         statement: Statement::Delete(delete),
                         expected_rows: None,
                     });
@@ -238,26 +255,26 @@ impl Gateway {
                             .iter()
                             .find(|it| it.last() == row.get(table.columns.len()));
                         let Some(new) = new else { continue };
-                        let set =
+                        let assignments =
                             foreign_key.columns.iter().zip(&foreign_key.referenced_columns).map(
-                                |(at, target)| {
+                                |(position, target)| {
                                     let value = expr(ExprKind::Literal(new[*target].clone()));
-                                    (name(&other.columns[*at].name), value)
+                                    (ident(&child.columns[*position].name), value)
                                 },
                             );
                         let old = foreign_key
                             .referenced_columns
                             .iter()
-                            .map(|at| row[*at].clone())
+                            .map(|position| row[*position].clone())
                             .collect();
-                        let filter = key_predicate(other, &foreign_key.columns, &[old]);
-                        let statement = update(other, set.collect(), filter);
-                        all.push(ForeignKeyAction { statement, expected_rows: None });
+                        let filter = key_predicate(child, &foreign_key.columns, &[old]);
+                        let statement = update(child, assignments.collect(), filter);
+                        actions.push(ForeignKeyAction { statement, expected_rows: None });
                     }
                 }
             }
         }
-        all
+        actions
     }
 
     pub(super) fn bind_foreign_keys(
@@ -265,10 +282,10 @@ impl Gateway {
         table: &Table,
         create: &crate::parse::statement::CreateTable,
     ) -> SqlResult<Vec<ForeignKeyConstraint>> {
-        let mut all = Vec::with_capacity(create.foreign_keys.len());
+        let mut constraints = Vec::with_capacity(create.foreign_keys.len());
         for spec in &create.foreign_keys {
             let is_self_reference = spec.table.text == table.name;
-            let other = if is_self_reference {
+            let parent = if is_self_reference {
                 Rc::new(table.clone())
             } else {
                 self.resolve_table(&spec.table)?
@@ -276,30 +293,34 @@ impl Gateway {
             let columns = spec.columns.iter().map(|it| super::dml::column_position(table, it));
             let columns = columns.collect::<SqlResult<Vec<usize>>>()?;
             let targets = if spec.referenced_columns.is_empty() {
-                let primary = other.indexes.iter().find(|it| it.primary);
+                let primary = parent.indexes.iter().find(|it| it.primary);
                 primary.map_or_else(Vec::new, |it| it.columns.clone())
             } else {
                 let targets = spec
                     .referenced_columns
                     .iter()
-                    .map(|it| super::dml::column_position(&other, it));
+                    .map(|it| super::dml::column_position(&parent, it));
                 targets.collect::<SqlResult<Vec<usize>>>()?
             };
-            let same = |columns: &[usize]| {
+            let matches_targets = |columns: &[usize]| {
                 columns.len() == targets.len() && targets.iter().all(|it| columns.contains(it))
             };
-            let is_unique = other.indexes.iter().any(|it| it.is_unique_key() && same(&it.columns));
+            let is_unique =
+                parent.indexes.iter().any(|it| it.is_unique_key() && matches_targets(&it.columns));
             if !is_unique || targets.len() != columns.len() {
-                let message = format!("there is no unique constraint matching given keys for \
-                 referenced table \"{}\"", other.name);
+                let message = format!(
+                    "there is no unique constraint matching given keys for \
+                 referenced table \"{}\"",
+                    parent.name
+                );
                 return Err(SqlError::at(SqlState::InvalidForeignKey, spec.table.span, message)
                     .hint("a foreign key must reference a primary key or unique columns"));
             }
             let names: Vec<&str> = spec.columns.iter().map(|it| it.text.as_str()).collect();
             let name = format!("{}_{}_fkey", table.name, names.join("_"));
             let (on_delete, on_update) = (spec.on_delete, spec.on_update);
-            let table = other.name.clone();
-            all.push(ForeignKeyConstraint {
+            let table = parent.name.clone();
+            constraints.push(ForeignKeyConstraint {
                 name,
                 columns,
                 table,
@@ -308,7 +329,7 @@ impl Gateway {
                 on_update,
             });
         }
-        Ok(all)
+        Ok(constraints)
     }
 
     pub(super) fn check_not_referenced(&self, table: &Ident) -> SqlResult<()> {
@@ -316,9 +337,13 @@ impl Gateway {
             self.catalog.referencing(&table.text).filter(|(it, _)| it.name != table.text);
         match referencing.next() {
             None => Ok(()),
-            Some((other, _)) => {
-                let message = format!("cannot drop table \"{}\" because table \"{}\" references it", table.text, other.name);
-                Err(SqlError::at(SqlState::DependentObjectsStillExist, table.span, message).hint("drop the referencing table first"))
+            Some((child, _)) => {
+                let message = format!(
+                    "cannot drop table \"{}\" because table \"{}\" references it",
+                    table.text, child.name
+                );
+                Err(SqlError::at(SqlState::DependentObjectsStillExist, table.span, message)
+                    .hint("drop the referencing table first"))
             }
         }
     }

@@ -44,9 +44,10 @@ pub(super) struct ShardWrite {
 /// Returns `None` for a row outside a partial index or with a NULL leading key, which no lookup can
 /// match.
 fn index_entry(table: &Table, index: &Index, row: &Row) -> Option<Row> {
-    let value = |(at, value): (usize, &Value)| {
-        let is_stored = index.references_column(at) || table.sharding.columns.contains(&at);
-        if is_stored || at == table.columns.len() { value.clone() } else { Value::Null }
+    let value = |(position, value): (usize, &Value)| {
+        let is_stored =
+            index.references_column(position) || table.sharding.columns.contains(&position);
+        if is_stored || position == table.columns.len() { value.clone() } else { Value::Null }
     };
     (!row[*index.columns.first()?].is_null() && index.includes_row(row))
         .then(|| row.iter().enumerate().map(value).collect())
@@ -68,11 +69,12 @@ pub(super) fn index_delta(table: &Table, index: &Index, change: &RowChanges) -> 
 
 pub(super) fn write_round(table: &Table, per_shard: Vec<ShardWrite>) -> RequestRound {
     let per_shard = per_shard.into_iter().enumerate();
-    let per_shard =
-        per_shard.filter(|(_, ShardWrite { deleted, inserted })| !deleted.is_empty() || !inserted.is_empty());
+    let per_shard = per_shard.filter(|(_, ShardWrite { deleted, inserted })| {
+        !deleted.is_empty() || !inserted.is_empty()
+    });
     per_shard
         .map(|(shard, ShardWrite { deleted, inserted })| {
-            (shard, ShardRequest::Write(table.name.clone(), deleted, inserted))
+            (shard, ShardRequest::Write { table: table.name.clone(), deleted, inserted })
         })
         .collect()
 }
@@ -80,7 +82,10 @@ pub(super) fn write_round(table: &Table, per_shard: Vec<ShardWrite>) -> RequestR
 /// Sends the rounds in sequence, then completes with `tag`. A shard accepts one write per round.
 pub(super) fn send_rounds(rounds: Vec<RequestRound>, tag: &str) -> JobState {
     let rounds = rounds.into_iter().rev().filter(|it| !it.is_empty());
-    rounds.fold(command_complete(tag), |next_state, round| JobState::Send(round, next_state.into()))
+    rounds.fold(command_complete(tag), |next_state, round| JobState::Send {
+        requests: round,
+        next: next_state.into(),
+    })
 }
 
 impl Gateway {
@@ -103,27 +108,31 @@ impl Gateway {
         }))
     }
 
-    pub(super) fn index_write_round(&self, entries: &Table, delta: &IndexDelta) -> RequestRound {
+    pub(super) fn index_write_round(
+        &self,
+        index_table: &Table,
+        delta: &IndexDelta,
+    ) -> RequestRound {
         let mut per_shard = vec![ShardWrite::default(); self.settings.shards];
-        let shard = |entry: &Row| self.shard_of(entries, entry);
+        let shard = |entry: &Row| self.shard_of(index_table, entry);
         for (row_id, (old, new)) in delta.iter().filter(|(_, (old, new))| old != new) {
             old.iter().for_each(|it| per_shard[shard(it)].deleted.push(*row_id));
             new.iter().for_each(|it| per_shard[shard(it)].inserted.push(Rc::clone(it)));
         }
-        write_round(entries, per_shard)
+        write_round(index_table, per_shard)
     }
 
     /// The rounds that build a global index from all rows of its table.
     pub(super) fn backfill(&self, table: &Table, index: &Index, rows: &[Row]) -> Vec<RequestRound> {
-        let Some(entries) = &index.backing_table else { return Vec::new() };
+        let Some(index_table) = &index.backing_table else { return Vec::new() };
         let delta = index_delta(
             table,
             index,
             &RowChanges { inserted: rows.to_vec(), ..RowChanges::default() },
         );
         vec![
-            self.broadcast(&ShardRequest::DefineTable(Rc::clone(entries))),
-            self.index_write_round(entries, &delta),
+            self.broadcast(&ShardRequest::DefineTable(Rc::clone(index_table))),
+            self.index_write_round(index_table, &delta),
         ]
     }
 
@@ -137,21 +146,21 @@ impl Gateway {
     /// be on another shard.
     pub(super) fn include_index_entries(&self, recheck_rows: RecheckRows) -> RecheckRows {
         let rows = recheck_rows?;
-        let mut all = rows.to_vec();
+        let mut extended = rows.to_vec();
         for (name, row_ids) in rows.iter() {
             let table = self.catalog.tables.get(&String::from(&**name));
             for index in
                 table.iter().flat_map(|it| &it.indexes).filter(|it| it.backing_table.is_some())
             {
-                all.push((index.name.as_str().into(), row_ids.clone()));
+                extended.push((index.name.as_str().into(), row_ids.clone()));
             }
         }
-        Some(all.into())
+        Some(extended.into())
     }
 
     /// Puts committed changes into the outbox.
-    pub(super) fn enqueue_index_deltas(&mut self, queued: AsyncIndexDeltas) {
-        for (index, delta) in queued {
+    pub(super) fn enqueue_index_deltas(&mut self, deltas: AsyncIndexDeltas) {
+        for (index, delta) in deltas {
             let outbox = self.outbox.entry(index).or_default();
             for (row_id, (old, new)) in delta.iter() {
                 let old = outbox.get(row_id).map_or(old, |it| &it.0).clone();
@@ -163,10 +172,14 @@ impl Gateway {
     /// REFRESH INDEX: applies the changes waiting in the index's outbox.
     pub(super) fn refresh_index(&mut self, name: &Ident) -> SqlResult<JobState> {
         let Some(index) = self.catalog.index(&name.text) else {
-            return Err(SqlError::at(SqlState::UndefinedObject, name.span, format!("index \"{}\" does not exist", name.text)));
+            return Err(SqlError::at(
+                SqlState::UndefinedObject,
+                name.span,
+                format!("index \"{}\" does not exist", name.text),
+            ));
         };
         let pending = index.backing_table.as_ref().zip(self.outbox.remove(&name.text));
-        let round = pending.map(|(entries, delta)| self.index_write_round(entries, &delta));
+        let round = pending.map(|(index_table, delta)| self.index_write_round(index_table, &delta));
         Ok(send_rounds(round.into_iter().collect(), "REFRESH INDEX"))
     }
 }

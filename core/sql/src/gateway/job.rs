@@ -68,7 +68,10 @@ pub(super) enum JobState {
     /// All participants have acknowledged the commit.
     Committed(Reply),
     /// Send the requests, and enter the inner state once they are acknowledged.
-    Send(Vec<(usize, ShardRequest)>, Box<Self>),
+    Send {
+        requests: Vec<(usize, ShardRequest)>,
+        next: Box<Self>,
+    },
     AwaitAcks(Box<Self>),
     Done(Reply),
 }
@@ -102,18 +105,18 @@ impl StatementJob {
             pending_reply: None,
         };
         if let Statement::Transaction(control) = statement {
-            let (state, txn) = gateway.control(session, control)?;
+            let (state, txn) = gateway.run_transaction_control(session, control)?;
             return Ok(job(state, txn));
         }
-        let open = gateway.transactions.sessions.get(&session).copied();
-        if open.is_none()
+        let open_txn_id = gateway.transactions.sessions.get(&session).copied();
+        if open_txn_id.is_none()
             && gateway.transactions.is_idle()
             && !gateway.involves_foreign_keys(statement)
         {
             let state = gateway.plan_statement(statement)?;
             return Ok(job(gateway.check_scatter(state)?, None));
         }
-        let txn = match open {
+        let txn = match open_txn_id {
             Some(txn_id) => StatementTxn { txn_id, autocommit: false },
             None if is_ddl(statement) => {
                 return Ok(job(JobState::AwaitIdle(Box::new(statement.clone())), None));
@@ -125,23 +128,23 @@ impl StatementJob {
                 StatementTxn { txn_id, autocommit: true }
             }
         };
-        let begun = gateway.check_allowed(txn.txn_id, statement).and_then(|()| {
+        let planned = gateway.check_allowed(txn.txn_id, statement).and_then(|()| {
             if is_ddl(statement) {
                 let message = "DDL cannot run inside a transaction block";
                 return Err(SqlError::new(SqlState::ActiveSqlTransaction, message));
             }
             gateway.transactions.begin_statement(txn.txn_id);
             gateway.current_txn = Some(txn.txn_id);
-            let mut begun =
+            let mut planned =
                 gateway.plan_statement(statement).and_then(|it| gateway.check_scatter(it));
             gateway.current_txn = None;
-            if let Ok(JobState::Read(read, _)) = &mut begun {
+            if let Ok(JobState::Read(read, _)) = &mut planned {
                 let predicate_locks = core::mem::take(&mut read.predicate_locks);
                 gateway.transactions.ssi.record_reads(txn.txn_id, predicate_locks)?;
             }
-            begun
+            planned
         });
-        match begun {
+        match planned {
             Ok(state) => Ok(job(with_row_locks(state), Some(txn))),
             Err(error) => {
                 gateway.fail_statement(txn);
@@ -171,7 +174,7 @@ impl StatementJob {
     /// The EXPLAIN tree of the current read phase; populated only if the gateway keeps plans.
     #[must_use]
     pub fn plan(&self) -> Option<&ExplainNode> {
-        if let JobState::Read(read, _) = &self.state { Some(read.plan()) } else { None }
+        if let JobState::Read(read, _) = &self.state { Some(read.explain_tree()) } else { None }
     }
 
     /// The plan stage of each request in the last round; empty for writes.
@@ -275,7 +278,7 @@ impl StatementJob {
                     self.state = gateway.plan_statement(&statement)?;
                     continue;
                 }
-                JobState::Send(requests, next) => {
+                JobState::Send { requests, next } => {
                     self.state = JobState::AwaitAcks(next);
                     requests
                 }
@@ -306,7 +309,8 @@ impl StatementJob {
                 }
                 JobState::Decide(reply) => {
                     let requests = gateway.decide_commit()?;
-                    self.state = JobState::Send(requests, JobState::Committed(reply).into());
+                    self.state =
+                        JobState::Send { requests, next: JobState::Committed(reply).into() };
                     continue;
                 }
                 JobState::Committed(reply) => {
@@ -376,32 +380,43 @@ fn is_ddl(statement: &Statement) -> bool {
 impl Gateway {
     fn plan_statement(&mut self, statement: &Statement) -> SqlResult<JobState> {
         match statement {
-            Statement::Query(query) => self.query(query, None),
+            Statement::Query(query) => self.plan_query(query, None),
             Statement::Explain(explain, statement) => match &**statement {
-                Statement::Query(query) => self.query(query, Some(*explain)),
-                _ if explain.analyze => Err(SqlError::new(SqlState::FeatureNotSupported,
+                Statement::Query(query) => self.plan_query(query, Some(*explain)),
+                _ if explain.analyze => Err(SqlError::new(
+                    SqlState::FeatureNotSupported,
                     "EXPLAIN ANALYZE supports only queries",
                 )),
-                Statement::Update(it) => {
-                    self.with_ctes(&it.with, |gateway| gateway.update(it, Some(*explain)))
-                }
-                Statement::Delete(it) => {
-                    self.with_ctes(&it.with, |gateway| gateway.delete(it, Some(*explain)))
-                }
-                _ => Err(SqlError::new(SqlState::FeatureNotSupported, "EXPLAIN supports only queries, UPDATE and DELETE")),
+                Statement::Update(update) => self
+                    .with_ctes(&update.with, |gateway| gateway.plan_update(update, Some(*explain))),
+                Statement::Delete(delete) => self
+                    .with_ctes(&delete.with, |gateway| gateway.plan_delete(delete, Some(*explain))),
+                _ => Err(SqlError::new(
+                    SqlState::FeatureNotSupported,
+                    "EXPLAIN supports only queries, UPDATE and DELETE",
+                )),
             },
             Statement::CreateTable(create) => self.create_table(create),
             Statement::CreateIndex(create) => self.create_index(create),
             Statement::CreateView(create) => self.create_view(create),
-            Statement::Drop(drop) => self.drop(drop),
-            Statement::Insert(it) => self.with_ctes(&it.with, |gateway| gateway.insert(it)),
-            Statement::Update(it) => self.with_ctes(&it.with, |gateway| gateway.update(it, None)),
-            Statement::Delete(it) => self.with_ctes(&it.with, |gateway| gateway.delete(it, None)),
+            Statement::Drop(drop) => self.drop_object(drop),
+            Statement::Insert(insert) => {
+                self.with_ctes(&insert.with, |gateway| gateway.plan_insert(insert))
+            }
+            Statement::Update(update) => {
+                self.with_ctes(&update.with, |gateway| gateway.plan_update(update, None))
+            }
+            Statement::Delete(delete) => {
+                self.with_ctes(&delete.with, |gateway| gateway.plan_delete(delete, None))
+            }
             Statement::Reindex(name) => self.reindex(name.as_ref()),
             Statement::AlterTable(name, alteration) => self.plan_alter_table(name, alteration),
             Statement::RefreshIndex(name) => self.refresh_index(name),
-            Statement::Set(name, value) => self.set(name, value.as_ref()),
-            Statement::Transaction(_) => Err(SqlError::new(SqlState::InternalError, "transaction control statements cannot be planned")),
+            Statement::Set { name, value } => self.set(name, value.as_ref()),
+            Statement::Transaction(_) => Err(SqlError::new(
+                SqlState::InternalError,
+                "transaction control statements cannot be planned",
+            )),
         }
     }
 }

@@ -40,25 +40,28 @@ impl WriteExecution {
     /// Locks the unique keys of the new rows and records those held by other transactions.
     pub(super) fn lock_unique_keys(&mut self, gateway: &mut Gateway) {
         self.contended_keys.clear();
-        let Some(txn_id) = gateway.current_txn.filter(|_| self.change.writes_unique_keys) else {
+        let Some(txn_id) = gateway.current_txn.filter(|_| self.changes.writes_unique_keys) else {
             return;
         };
         let locks = &mut gateway.transactions.locks;
         if self.first_lock_sequence == 0 {
             self.first_lock_sequence = locks.next_sequence();
         }
-        let name: Rc<str> = self.table.name.as_str().into();
-        for (row_index, row) in self.change.inserted.iter().enumerate() {
-            for (at, index) in self.table.indexes.iter().enumerate().filter(|(_, it)| it.unique) {
+        let table_name: Rc<str> = self.table.name.as_str().into();
+        for (row_index, row) in self.changes.inserted.iter().enumerate() {
+            for (index_position, index) in
+                self.table.indexes.iter().enumerate().filter(|(_, it)| it.unique)
+            {
                 let key = index.key(row);
                 // NULL keys never conflict.
                 if key.iter().any(Value::is_null) {
                     continue;
                 }
-                let target = LockTarget::Key(Rc::clone(&name), at, key);
+                let target = LockTarget::Key { table: Rc::clone(&table_name), index_position, key };
                 if let Err(blockers) = locks.try_acquire(txn_id, target, LockStrength::Update, true)
                 {
-                    self.contended_keys.push((KeyPosition { row: row_index, index: at }, blockers));
+                    self.contended_keys
+                        .push((KeyPosition { row: row_index, index: index_position }, blockers));
                 }
             }
         }
@@ -80,10 +83,10 @@ impl WriteExecution {
         &mut self,
         gateway: &mut Gateway,
         probes: &[Probe],
-        answers: &[ShardResponse],
+        responses: &[ShardResponse],
     ) -> SqlResult<bool> {
         let Some(txn_id) = gateway.current_txn else { return Ok(true) };
-        let existing = self.existing_rows(probes, answers);
+        let existing = self.existing_rows(probes, responses);
         let (blockers, blocked_at) = self.find_blockers(gateway, txn_id, probes, &existing)?;
         let locks = &mut gateway.transactions.locks;
         if blockers.is_empty() {
@@ -91,24 +94,26 @@ impl WriteExecution {
             return Ok(true);
         }
         locks.release(txn_id, self.first_lock_sequence);
-        let name: Rc<str> = self.table.name.as_str().into();
+        let table_name: Rc<str> = self.table.name.as_str().into();
         // A plain insert already holds the blocked row's earlier index keys. With conflict handling
         // it holds none, since the row may be skipped.
         let tolerates_conflict =
             self.options.on_conflict.is_some() || self.options.conflict != ConflictResolution::Fail;
-        for (row_index, row) in self.change.inserted.iter().enumerate().take(blocked_at.row + 1) {
+        for (row_index, row) in self.changes.inserted.iter().enumerate().take(blocked_at.row + 1) {
             let index_limit = if row_index < blocked_at.row {
                 usize::MAX
             } else {
                 blocked_at.index * usize::from(!tolerates_conflict)
             };
             let unique = self.table.indexes.iter().enumerate().filter(|(_, it)| it.unique);
-            for (at, index) in unique.take_while(|(at, _)| *at < index_limit) {
+            for (index_position, index) in
+                unique.take_while(|(index_position, _)| *index_position < index_limit)
+            {
                 let key = index.key(row);
                 if !key.iter().any(Value::is_null) {
                     let _ = locks.try_acquire(
                         txn_id,
-                        LockTarget::Key(Rc::clone(&name), at, key),
+                        LockTarget::Key { table: Rc::clone(&table_name), index_position, key },
                         LockStrength::Update,
                         true,
                     );
@@ -121,19 +126,19 @@ impl WriteExecution {
     }
 
     /// Collects the probed rows that this statement does not delete.
-    fn existing_rows(&self, probes: &[Probe], answers: &[ShardResponse]) -> ExistingRows {
+    fn existing_rows(&self, probes: &[Probe], responses: &[ShardResponse]) -> ExistingRows {
         let mut deleted = BTreeSet::new();
-        for (_, row_id) in &self.change.deleted {
+        for (_, row_id) in &self.changes.deleted {
             deleted.insert(*row_id);
         }
         let mut existing = ExistingRows::new();
-        for (Probe { index: at, .. }, answer) in probes.iter().zip(answers) {
-            let ShardResponse::Rows(rows) = answer else { continue };
+        for (Probe { index: index_position, .. }, response) in probes.iter().zip(responses) {
+            let ShardResponse::Rows(rows) = response else { continue };
             for row in rows {
                 let Some(Value::Integer(row_id)) = row.last() else { continue };
                 if !deleted.contains(row_id) {
                     existing
-                        .entry((*at, self.table.indexes[*at].key(row)))
+                        .entry((*index_position, self.table.indexes[*index_position].key(row)))
                         .or_default()
                         .push(*row_id);
                 }
@@ -157,12 +162,14 @@ impl WriteExecution {
         // modified.
         let tolerates_conflict =
             self.options.on_conflict.is_some() || self.options.conflict != ConflictResolution::Fail;
-        let is_probed = |at: &usize| probes.iter().any(|probe| probe.index == *at);
+        let is_probed =
+            |index_position: &usize| probes.iter().any(|probe| probe.index == *index_position);
         let indexes: Vec<usize> = (0..self.table.indexes.len()).filter(is_probed).collect();
-        for (row_index, row) in self.change.inserted.iter().enumerate() {
-            for at in &indexes {
-            let key_position = KeyPosition { row: row_index, index: *at };
-                let row_ids = existing.get(&(*at, self.table.indexes[*at].key(row)));
+        for (row_index, row) in self.changes.inserted.iter().enumerate() {
+            for index_position in &indexes {
+                let key_position = KeyPosition { row: row_index, index: *index_position };
+                let row_ids =
+                    existing.get(&(*index_position, self.table.indexes[*index_position].key(row)));
                 for row_id in row_ids.into_iter().flatten() {
                     let blockers = self.conflicting_row_blockers(
                         gateway,
@@ -199,11 +206,11 @@ impl WriteExecution {
         row_id: i64,
         tolerates_conflict: bool,
     ) -> SqlResult<Vec<TxnId>> {
-        let name: Rc<str> = self.table.name.as_str().into();
+        let table_name: Rc<str> = self.table.name.as_str().into();
         let modifies_row =
             self.options.on_conflict.as_ref().is_some_and(|on_conflict| on_conflict.is_do_update())
                 || self.options.conflict == ConflictResolution::Replace;
-        let target = LockTarget::Row(Rc::clone(&name), row_id);
+        let target = LockTarget::Row { table: Rc::clone(&table_name), row_id };
         let locks = &mut gateway.transactions.locks;
         if let Some(writer) = locks.writer(txn_id, &target) {
             // Queue for the row so that later writers cannot change it before the recheck.
@@ -212,7 +219,7 @@ impl WriteExecution {
         }
         // A committing transaction's rows reach their shard before the commit completes.
         if let Some(writer) =
-            gateway.transactions.committing_writer(&name, row_id).filter(|it| *it != txn_id)
+            gateway.transactions.committing_writer(&table_name, row_id).filter(|it| *it != txn_id)
         {
             return Ok(vec![writer]);
         }
@@ -224,7 +231,7 @@ impl WriteExecution {
             return Ok(blockers);
         }
         if tolerates_conflict
-            && gateway.transactions.changed_since_snapshot(txn_id, &name, row_id).is_some()
+            && gateway.transactions.changed_since_snapshot(txn_id, &table_name, row_id).is_some()
         {
             gateway.transactions.check_concurrent_update(txn_id, false)?;
         }

@@ -5,17 +5,24 @@
 //! that would close a cycle in the waits-for graph is rejected immediately.
 
 use crate::parse::ast::LockStrength;
-use crate::value::Value;
 use crate::shard::TxnId;
+use crate::value::Value;
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum LockTarget {
-    Row(Rc<str>, i64),
+    Row {
+        table: Rc<str>,
+        row_id: i64,
+    },
     /// A key of a unique index.
-    Key(Rc<str>, usize, Vec<Value>),
+    Key {
+        table: Rc<str>,
+        index_position: usize,
+        key: Vec<Value>,
+    },
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -23,7 +30,7 @@ struct Lock {
     txn_id: TxnId,
     strength: LockStrength,
     /// The holder also modifies the row.
-    writes: bool,
+    modifies_row: bool,
     /// Acquisition order, for releasing back to a savepoint.
     sequence: u64,
 }
@@ -40,8 +47,8 @@ pub(super) struct LockTable {
     last_sequence: u64,
 }
 
-fn conflicts(one: LockStrength, other: LockStrength) -> bool {
-    let (weak, strong) = (one.min(other), one.max(other));
+fn conflicts(first: LockStrength, second: LockStrength) -> bool {
+    let (weak, strong) = (first.min(second), first.max(second));
     match strong {
         LockStrength::Update => true,
         LockStrength::NoKeyUpdate => weak > LockStrength::KeyShare,
@@ -56,19 +63,22 @@ impl LockTable {
         txn_id: TxnId,
         target: LockTarget,
         strength: LockStrength,
-        writes: bool,
+        modifies_row: bool,
     ) -> Result<(), Vec<TxnId>> {
-        let others = self.blockers(txn_id, &target, strength);
-        if !others.is_empty() {
+        let blockers = self.blockers(txn_id, &target, strength);
+        if !blockers.is_empty() {
             self.last_denied = Some((txn_id, target, strength));
-            return Err(others);
+            return Err(blockers);
         }
         let granted = self.granted.entry(target).or_default();
-        let subsumes =
-            |it: &Lock| it.txn_id == txn_id && it.strength >= strength && (it.writes || !writes);
+        let subsumes = |lock: &Lock| {
+            lock.txn_id == txn_id
+                && lock.strength >= strength
+                && (lock.modifies_row || !modifies_row)
+        };
         if !granted.iter().any(subsumes) {
             self.last_sequence += 1;
-            granted.push(Lock { txn_id, strength, writes, sequence: self.last_sequence });
+            granted.push(Lock { txn_id, strength, modifies_row, sequence: self.last_sequence });
         }
         Ok(())
     }
@@ -104,12 +114,11 @@ impl LockTable {
         if !holders.is_empty() || is_holder || self.queued.contains_key(&txn_id) {
             return holders;
         }
-        let waiter = self
-            .queued
-            .iter()
-            .filter(|(_, (wanted, other))| wanted == target && conflicts(*other, strength));
-        let unblocked = waiter.filter(|(waiter, (_, other))| {
-            self.conflicting_holders(**waiter, target, *other).is_empty()
+        let waiters = self.queued.iter().filter(|(_, (requested_target, requested_strength))| {
+            requested_target == target && conflicts(*requested_strength, strength)
+        });
+        let unblocked = waiters.filter(|(waiter, (_, requested_strength))| {
+            self.conflicting_holders(**waiter, target, *requested_strength).is_empty()
         });
         unblocked.map(|(waiter, _)| *waiter).collect()
     }
@@ -117,18 +126,18 @@ impl LockTable {
     /// Returns another transaction that is modifying the target.
     pub(super) fn writer(&self, txn_id: TxnId, target: &LockTarget) -> Option<TxnId> {
         let granted = self.granted.get(target)?;
-        granted.iter().find(|it| it.txn_id != txn_id && it.writes).map(|it| it.txn_id)
+        granted.iter().find(|it| it.txn_id != txn_id && it.modifies_row).map(|it| it.txn_id)
     }
 
     pub(super) fn next_sequence(&self) -> u64 {
         self.last_sequence + 1
     }
 
-    /// Releases the transaction's locks with sequence numbers of at least `from`.
-    pub(super) fn release(&mut self, txn_id: TxnId, from: u64) {
+    /// Releases the transaction's locks with sequence numbers of at least `first_sequence`.
+    pub(super) fn release(&mut self, txn_id: TxnId, first_sequence: u64) {
         self.stop_waiting(txn_id);
         self.granted.retain(|_, granted| {
-            granted.retain(|it| it.txn_id != txn_id || it.sequence < from);
+            granted.retain(|it| it.txn_id != txn_id || it.sequence < first_sequence);
             !granted.is_empty()
         });
     }
@@ -179,22 +188,22 @@ mod tests {
 
     #[test]
     fn conflict_matrix_matches_postgresql() {
-        let all = [KeyShare, Share, NoKeyUpdate, Update];
+        let strengths = [KeyShare, Share, NoKeyUpdate, Update];
         let compatible = [
             [true, true, true, false],
             [true, true, false, false],
             [true, false, false, false],
             [false; 4],
         ];
-        for (one, compatible) in all.into_iter().zip(compatible) {
-            for (other, compatible) in all.into_iter().zip(compatible) {
+        for (first, compatible) in strengths.into_iter().zip(compatible) {
+            for (second, compatible) in strengths.into_iter().zip(compatible) {
                 let mut locks = LockTable::default();
-                let row = || LockTarget::Row("t".into(), 1);
-                assert_eq!(locks.try_acquire(T1, row(), one, false), Ok(()));
+                let row = || LockTarget::Row { table: "t".into(), row_id: 1 };
+                assert_eq!(locks.try_acquire(T1, row(), first, false), Ok(()));
                 assert_eq!(
-                    locks.try_acquire(T2, row(), other, false).is_ok(),
+                    locks.try_acquire(T2, row(), second, false).is_ok(),
                     compatible,
-                    "{one:?} {other:?}"
+                    "{first:?} {second:?}"
                 );
             }
         }
@@ -202,7 +211,8 @@ mod tests {
 
     #[test]
     fn own_locks_never_conflict() {
-        let (mut locks, row) = (LockTable::default(), || LockTarget::Row("t".into(), 1));
+        let (mut locks, row) =
+            (LockTable::default(), || LockTarget::Row { table: "t".into(), row_id: 1 });
         for strength in [Share, Update, KeyShare] {
             assert_eq!(locks.try_acquire(T1, row(), strength, true), Ok(()));
         }
@@ -213,7 +223,8 @@ mod tests {
 
     #[test]
     fn released_lock_is_reserved_for_waiter() {
-        let (mut locks, row) = (LockTable::default(), || LockTarget::Row("t".into(), 1));
+        let (mut locks, row) =
+            (LockTable::default(), || LockTarget::Row { table: "t".into(), row_id: 1 });
         assert_eq!(locks.try_acquire(T1, row(), Share, false), Ok(()));
         assert_eq!(locks.try_acquire(T2, row(), Update, true), Err(vec![T1]));
         assert!(locks.wait(T2, vec![T1]));

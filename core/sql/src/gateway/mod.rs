@@ -6,11 +6,11 @@
 
 mod alter_table;
 mod cluster;
+mod column_defaults;
 mod commit;
 mod control;
 mod cte;
 mod ddl;
-mod default;
 mod dml;
 mod explain;
 mod foreign_keys;
@@ -54,7 +54,7 @@ pub struct Gateway {
     pub settings: Settings,
     catalog: Catalog,
     /// Row counts by table and shard.
-    sizes: BTreeMap<String, Vec<u64>>,
+    row_counts: BTreeMap<String, Vec<u64>>,
     statistics: BTreeMap<String, Statistics>,
     /// The next row ID of each table, and the last value of each generated column (keyed by table,
     /// NUL, column).
@@ -83,7 +83,7 @@ impl Gateway {
 
     /// Returns the table's row count on each shard.
     #[must_use]
-    pub fn sizes(&self, table: &str) -> Option<&[u64]> {
-        self.sizes.iter().find(|(name, _)| name.as_str() == table).map(|(_, sizes)| &**sizes)
+    pub fn row_counts(&self, table: &str) -> Option<&[u64]> {
+        self.row_counts.iter().find(|(name, _)| name.as_str() == table).map(|(_, sizes)| &**sizes)
     }
 }

@@ -3,7 +3,7 @@
 use super::dml::{as_row_id, column_position};
 use super::read::QueryExecution;
 use super::write::{Probe, WriteExecution, WritePhase, WriteStep};
-use super::{Gateway, default};
+use super::{Gateway, column_defaults};
 use crate::SqlState;
 use crate::bind::{Binder, RowProjection};
 use crate::catalog::Table;
@@ -54,18 +54,22 @@ impl Gateway {
         let predicate =
             self.bind_index_predicate(table, alias, on_conflict.index_predicate.as_ref())?;
         let arbiters = arbiters(table, on_conflict, predicate.as_ref())?;
-        let Some((set, filter)) = &on_conflict.do_update else {
+        let Some((assignments, filter)) = &on_conflict.do_update else {
             return Ok(Rc::new(BoundOnConflict { arbiters, update: None }));
         };
-        let mut positions = Vec::with_capacity(set.len());
-        let mut values = Vec::with_capacity(set.len());
-        for (name, expr) in set {
-            let at = column_position(table, name)?;
-            if positions.contains(&at) {
-                return Err(SqlError::at(SqlState::SyntaxError, name.span, format!("multiple assignments to same column \"{}\"", name.text)));
+        let mut positions = Vec::with_capacity(assignments.len());
+        let mut values = Vec::with_capacity(assignments.len());
+        for (name, expr) in assignments {
+            let position = column_position(table, name)?;
+            if positions.contains(&position) {
+                return Err(SqlError::at(
+                    SqlState::SyntaxError,
+                    name.span,
+                    format!("multiple assignments to same column \"{}\"", name.text),
+                ));
             }
-            positions.push(at);
-            values.push(default::expand_expr(expr, table, at));
+            positions.push(position);
+            values.push(column_defaults::expand_expr(expr, table, position));
         }
         let binder = Binder::new(&self.catalog, self.settings.dialect);
         let projection = binder.bind_do_update(table, alias, &values, filter.as_ref())?;
@@ -75,10 +79,10 @@ impl Gateway {
     /// Plans the evaluation of expressions over materialized rows.
     pub(super) fn plan_projection(
         &self,
-        plan_projection: &RowProjection,
+        projection: &RowProjection,
         rows: &[Row],
     ) -> SqlResult<QueryExecution> {
-        self.plan_read(plan_projection.plan(rows), &plan_projection.column_info, false)
+        self.plan_read(projection.plan(rows), &projection.column_info, false)
     }
 }
 
@@ -101,11 +105,14 @@ fn arbiters(
         ConflictTarget::Columns(names) => {
             let positions =
                 names.iter().map(|it| column_position(table, it)).collect::<SqlResult<Vec<_>>>()?;
-            let same = |columns: &[usize]| {
+            let matches_target = |columns: &[usize]| {
                 columns.iter().all(|it| positions.contains(it))
                     && positions.iter().all(|it| columns.contains(it))
             };
-            unique().filter(|(_, it)| same(&it.columns)).map(|(position, _)| position).collect()
+            unique()
+                .filter(|(_, it)| matches_target(&it.columns))
+                .map(|(position, _)| position)
+                .collect()
         }
     };
     if !found.is_empty() {
@@ -114,9 +121,19 @@ fn arbiters(
     let names: Vec<String> = unique()
         .map(|(_, index)| format!("({})", table.format_column_names(&index.columns)))
         .collect();
-    let error =
-        SqlError::at(SqlState::InvalidColumnReference, on_conflict.span, format!("there is no unique constraint on \"{}\" matching the ON CONFLICT specification", table.name));
-    Err(if names.is_empty() { error } else { error.hint(format!("unique keys: {}", names.join(", "))) })
+    let error = SqlError::at(
+        SqlState::InvalidColumnReference,
+        on_conflict.span,
+        format!(
+            "there is no unique constraint on \"{}\" matching the ON CONFLICT specification",
+            table.name
+        ),
+    );
+    Err(if names.is_empty() {
+        error
+    } else {
+        error.hint(format!("unique keys: {}", names.join(", ")))
+    })
 }
 
 impl WriteExecution {
@@ -138,7 +155,10 @@ impl WriteExecution {
                 ShardResponse::Rows(rows) => rows,
                 ShardResponse::Failed(error) => return Err(error),
                 ShardResponse::Done | ShardResponse::Groups(_) => {
-                    return Err(SqlError::new(SqlState::InternalError, "unexpected shard response to an index probe"));
+                    return Err(SqlError::new(
+                        SqlState::InternalError,
+                        "unexpected shard response to an index probe",
+                    ));
                 }
             };
             for row in rows {
@@ -148,17 +168,21 @@ impl WriteExecution {
             }
         }
         let mut conflicts = Vec::new();
-        for (new_position, row) in self.change.inserted.iter().enumerate() {
+        for (new_position, row) in self.changes.inserted.iter().enumerate() {
             let found = on_conflict.arbiters.iter().find_map(|index| {
                 let key = table.indexes[*index].key(row);
                 let is_non_null = !key.iter().any(Value::is_null);
                 existing_keys[*index]
                     .find(&key)
                     .filter(|_| is_non_null)
-                    .map(|number| &existing_rows[*index][number])
+                    .map(|key_id| &existing_rows[*index][key_id])
             });
             if let Some((shard, old)) = found {
-                conflicts.push(RowConflict { new_position, shard: *shard, existing: Rc::clone(old) });
+                conflicts.push(RowConflict {
+                    new_position,
+                    shard: *shard,
+                    existing: Rc::clone(old),
+                });
             }
         }
         let Some((_, projection)) = &on_conflict.update else {
@@ -167,7 +191,7 @@ impl WriteExecution {
         };
         let width = table.columns.len();
         let pair = |RowConflict { new_position, existing, .. }: &RowConflict| -> Row {
-            existing.iter().chain(&self.change.inserted[*new_position][..width]).cloned().collect()
+            existing.iter().chain(&self.changes.inserted[*new_position][..width]).cloned().collect()
         };
         let pairs: Vec<Row> = conflicts.iter().map(pair).collect();
         self.phase = WritePhase::EvalOnConflict(conflicts);
@@ -185,18 +209,22 @@ impl WriteExecution {
         let Some(on_conflict) = self.options.on_conflict.take() else { return Ok(()) };
         let table = Rc::clone(&self.table);
         let keys = |row: &Row| -> Vec<(usize, Vec<Value>)> {
-            let keys = on_conflict.arbiters.iter().map(|index| (*index, table.indexes[*index].key(row)));
+            let keys =
+                on_conflict.arbiters.iter().map(|index| (*index, table.indexes[*index].key(row)));
             keys.filter(|(_, key)| !key.iter().any(Value::is_null)).collect()
         };
         // Keys written and row IDs updated by this statement so far.
         let mut written_keys: Vec<KeyInterner> =
             table.indexes.iter().map(|_| KeyInterner::default()).collect();
-        let mut changed = KeyInterner::default();
+        let mut updated_row_ids = KeyInterner::default();
         let mut conflicts = conflicts.iter().zip(0..).peekable();
-        for (new_position, row) in core::mem::take(&mut self.change.inserted).into_iter().enumerate() {
+        for (new_position, row) in
+            core::mem::take(&mut self.changes.inserted).into_iter().enumerate()
+        {
             let conflict = conflicts.next_if(|(conflict, _)| conflict.new_position == new_position);
-            let duplicate =
-                keys(&row).into_iter().find(|(index, key)| written_keys[*index].find(key).is_some());
+            let duplicate = keys(&row)
+                .into_iter()
+                .find(|(index, key)| written_keys[*index].find(key).is_some());
             if duplicate.is_some() {
                 if on_conflict.update.is_none() {
                     continue;
@@ -207,34 +235,40 @@ impl WriteExecution {
             }
             let row_id_of = |row: &Row| [Value::Integer(row.last().map_or(0, as_row_id))];
             // The old key of an already updated row no longer conflicts.
-            let conflict = conflict.filter(|(conflict, _)| changed.find(&row_id_of(&conflict.existing)).is_none());
+            let conflict = conflict.filter(|(conflict, _)| {
+                updated_row_ids.find(&row_id_of(&conflict.existing)).is_none()
+            });
             let row = match (conflict, &on_conflict.update) {
                 (None, _) => row,
                 (Some(_), None) => continue,
-                (Some((RowConflict { shard, existing: old, .. }, conflict_index)), Some((positions, _))) => {
-                    let evaluated: &[Value] = evaluated.get::<usize>(conflict_index).map_or(&[], |it| it);
+                (
+                    Some((RowConflict { shard, existing: old, .. }, conflict_index)),
+                    Some((positions, _)),
+                ) => {
+                    let evaluated: &[Value] =
+                        evaluated.get::<usize>(conflict_index).map_or(&[], |it| it);
                     let filter_result = evaluated.get(positions.len());
                     if filter_result
                         .is_some_and(|it| !matches!(it, Value::Boolean(true) | Value::Integer(1)))
                     {
                         continue;
                     }
-                    let mut next = old.to_vec();
+                    let mut updated_row = old.to_vec();
                     for (position, value) in positions.iter().zip(evaluated) {
-                        next[*position] = value.clone();
+                        updated_row[*position] = value.clone();
                     }
-                    changed.intern(&row_id_of(old));
-                    self.change.before_update.push(Rc::clone(old));
-                    self.change.deleted.push((*shard, old.last().map_or(0, as_row_id)));
-                    gateway.coerce_and_validate(&table, next)?
+                    updated_row_ids.intern(&row_id_of(old));
+                    self.changes.before_update.push(Rc::clone(old));
+                    self.changes.deleted.push((*shard, old.last().map_or(0, as_row_id)));
+                    gateway.coerce_and_validate(&table, updated_row)?
                 }
             };
             for (index, key) in keys(&row) {
                 written_keys[index].intern(&key);
             }
-            self.change.inserted.push(row);
+            self.changes.inserted.push(row);
         }
-        self.count = self.change.inserted.len();
+        self.affected_rows = self.changes.inserted.len();
         self.phase = WritePhase::Begin;
         Ok(())
     }

@@ -9,13 +9,14 @@ use crate::distributed_planner::{JoinStrategy, Rewrites};
 use crate::error::{SqlError, SqlResult};
 use crate::parse::ast::Ident;
 
-pub const SCATTER_DISABLED_MESSAGE: &str = "statement would read from all shards, but scatter is off";
+pub const SCATTER_DISABLED_MESSAGE: &str =
+    "statement would read from all shards, but scatter is off";
 
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct SessionOptions {
     /// Reject statements that read from all shards.
-    strict: bool,
-    pub(super) join: Option<JoinStrategy>,
+    rejects_scatter: bool,
+    pub(super) forced_join: Option<JoinStrategy>,
     pub(super) rewrites: Rewrites,
 }
 
@@ -41,11 +42,12 @@ impl Gateway {
             &["scatter", "join_strategy", "semi_join", "eager_aggregate"].map(|it| (it, true)),
         )?;
         match name.text.as_str() {
-            "scatter" => options.strict = !is_on(true)?,
+            "scatter" => options.rejects_scatter = !is_on(true)?,
             "semi_join" => options.rewrites.semi_join = is_on(false)?,
             "eager_aggregate" => options.rewrites.eager_aggregate = is_on(false)?,
             _ => {
-                options.join = value.map_or(Ok(None), |it| parse_choice(it, &JoinStrategy::ALL))?;
+                options.forced_join =
+                    value.map_or(Ok(None), |it| parse_choice(it, &JoinStrategy::ALL))?;
             }
         }
         Ok(command_complete("SET"))
@@ -54,15 +56,19 @@ impl Gateway {
     /// Whether a planned statement reads from all shards. DDL is exempt.
     pub(super) fn scatters(&self, state: &JobState) -> bool {
         let JobState::Read(read, continuation) = state else { return false };
-        !matches!(continuation, Continuation::CreateIndex(..) | Continuation::AlterTable(_))
-            && read.schedule().scatters(self.settings.shards)
+        !matches!(continuation, Continuation::CreateIndex { .. } | Continuation::AlterTable(_))
+            && read.distributed_plan().scatters(self.settings.shards)
     }
 
     /// Enforces `SET scatter = off` before any request is sent.
     pub(super) fn check_scatter(&self, state: JobState) -> SqlResult<JobState> {
-        if self.options().strict && self.scatters(&state) {
+        if self.options().rejects_scatter && self.scatters(&state) {
             let hint = "filter on the shard key, create a GLOBAL index, or SET scatter = on";
-            return Err(SqlError::new(SqlState::ProhibitedSqlStatementAttempted, SCATTER_DISABLED_MESSAGE).hint(hint));
+            return Err(SqlError::new(
+                SqlState::ProhibitedSqlStatementAttempted,
+                SCATTER_DISABLED_MESSAGE,
+            )
+            .hint(hint));
         }
         Ok(state)
     }

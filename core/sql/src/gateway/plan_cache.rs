@@ -29,7 +29,7 @@ pub(super) struct CachedPlan {
     cache_key: String,
     /// Compared by pointer to detect schema changes.
     table: Rc<Table>,
-    schedule: DistributedPlan,
+    plan: DistributedPlan,
     names: Vec<String>,
 }
 
@@ -44,7 +44,7 @@ pub(super) struct PointLookup<'q> {
 impl<'q> PointLookup<'q> {
     pub(super) fn from_query(query: &'q Query) -> Option<Self> {
         let QueryTerm::Select(select) = &query.first else { return None };
-        let is_plain = query.with.is_empty()
+        let has_no_other_clauses = query.with.is_empty()
             && query.rest.is_empty()
             && query.order_by.is_empty()
             && query.limit.is_none()
@@ -55,14 +55,15 @@ impl<'q> PointLookup<'q> {
             && select.group_by.is_empty()
             && select.having.is_none()
             && select.windows.is_empty();
-        let is_column = |it: &SelectItem| match it {
+        let is_column = |item: &SelectItem| match item {
             SelectItem::Star(..) => true,
-            SelectItem::Expr(expr, _) => matches!(expr.kind, ExprKind::Column(..)),
+            SelectItem::Expr(expr, _) => matches!(expr.kind, ExprKind::Column { .. }),
         };
         let [from] = &select.from[..] else { return None };
         let TableRefKind::Named(table) = &from.first.kind else { return None };
         let (column, parameter) = equality(select.filter.as_ref()?)?;
-        let is_lookup = is_plain && from.joins.is_empty() && select.items.iter().all(is_column);
+        let is_lookup =
+            has_no_other_clauses && from.joins.is_empty() && select.items.iter().all(is_column);
         is_lookup.then_some(Self { select, table, column, parameter })
     }
 
@@ -83,7 +84,7 @@ impl<'q> PointLookup<'q> {
             match item {
                 SelectItem::Star(table, ..) => append('*', table.as_ref()),
                 SelectItem::Expr(expr, alias) => {
-                    if let ExprKind::Column(table, name) = &expr.kind {
+                    if let ExprKind::Column { table, name } = &expr.kind {
                         append('.', table.as_ref());
                         append('c', Some(name));
                     }
@@ -100,9 +101,10 @@ fn equality(filter: &AstExpr) -> Option<(&Ident, i32)> {
     let ExprKind::Chain(first, rest) = &filter.kind else { return None };
     let [(BinaryOp::Compare(Comparison::Equal), value)] = &rest[..] else { return None };
     match (&first.kind, &value.kind) {
-        (ExprKind::Column(None, column), ExprKind::Literal(Value::Integer(parameter))) => {
-            Some((column, i32::try_from(*parameter).ok()?))
-        }
+        (
+            ExprKind::Column { table: None, name: column },
+            ExprKind::Literal(Value::Integer(parameter)),
+        ) => Some((column, i32::try_from(*parameter).ok()?)),
         _ => None,
     }
 }
@@ -114,30 +116,34 @@ fn are_columns(exprs: &[PhysicalExpr]) -> bool {
 impl CachedPlan {
     /// Substitutes the parameter. `None` if the plan is not a simple index lookup.
     fn rebind(&mut self, parameter: i32, shards: usize) -> Option<()> {
-        let [stage] = &mut self.schedule.stages[..] else { return None };
-        let StageKind::Remote { step, shards: target_shards, exchanges } = &mut stage.kind else {
+        let [stage] = &mut self.plan.stages[..] else { return None };
+        let StageKind::Remote { physical_plan: fragment, shards: target_shards, exchanges } =
+            &mut stage.kind
+        else {
             return None;
         };
-        let is_passthrough = match &self.schedule.root {
+        let is_passthrough = match &self.plan.root {
             PhysicalPlan::StageOutput(0) => true,
             PhysicalPlan::Project(input, exprs) => {
                 matches!(**input, PhysicalPlan::StageOutput(0)) && are_columns(exprs)
             }
             _ => false,
         };
-        let mut step = Rc::make_mut(step);
-        if let PhysicalPlan::Project(input, exprs) = step {
+        let mut fragment = Rc::make_mut(fragment);
+        if let PhysicalPlan::Project(input, exprs) = fragment {
             if !are_columns(exprs) {
                 return None;
             }
-            step = input;
+            fragment = input;
         }
-        let PhysicalPlan::Filter(input, exprs) = step else { return None };
-        let PhysicalPlan::Scan(_, AccessPath::Index(at, ranges)) = &mut **input else {
+        let PhysicalPlan::Filter(input, exprs) = fragment else { return None };
+        let PhysicalPlan::Scan(_, AccessPath::Index { index: index_position, ranges }) =
+            &mut **input
+        else {
             return None;
         };
         // A partial index may cover one parameter value but not another.
-        if self.table.indexes.get(*at)?.partial.is_some() {
+        if self.table.indexes.get(*index_position)?.partial.is_some() {
             return None;
         }
         let ([Expr::Compare(Comparison::Equal, operands)], [range]) =
@@ -148,13 +154,14 @@ impl CachedPlan {
         let (
             (Expr::Column(ColumnSlot::Local(column)), Expr::Literal(filter_literal)),
             [Expr::Literal(index_literal)],
-        ) = (&mut **operands, &mut range.equal[..])
+        ) = (&mut **operands, &mut range.prefix[..])
         else {
             return None;
         };
-        let is_number = |value: &Value| matches!(value, Value::Integer(_));
+        let is_integer = |value: &Value| matches!(value, Value::Integer(_));
         let is_point = range.low.is_empty() && range.high.is_empty() && exchanges.is_empty();
-        if !is_passthrough || !is_point || !is_number(filter_literal) || !is_number(index_literal) {
+        if !is_passthrough || !is_point || !is_integer(filter_literal) || !is_integer(index_literal)
+        {
             return None;
         }
         *filter_literal = Value::Integer(parameter.into());
@@ -184,14 +191,14 @@ impl Gateway {
         let table = self.catalog.tables.get(&lookup.table.text)?;
         let cache_key = lookup.cache_key();
         let cached = self.plan_cache.iter_mut().find(|it| it.cache_key == cache_key)?;
-        let is_same = Rc::ptr_eq(table, &cached.table);
+        let is_schema_unchanged = Rc::ptr_eq(table, &cached.table);
         // The planner prefers a sequential scan once the table is small.
-        let rows: u64 = self.sizes.get(&lookup.table.text)?.iter().sum();
-        if !is_same || rows <= crate::distributed_planner::SEQ_SCAN_MAX_ROWS {
+        let rows: u64 = self.row_counts.get(&lookup.table.text)?.iter().sum();
+        if !is_schema_unchanged || rows <= crate::distributed_planner::SEQ_SCAN_MAX_ROWS {
             return None;
         }
         cached.rebind(lookup.parameter, self.settings.shards)?;
-        let read = QueryExecution::new(cached.schedule.clone(), self.settings);
+        let read = QueryExecution::new(cached.plan.clone(), self.settings);
         Some(JobState::Read(read.into(), Continuation::Return(cached.names.clone())))
     }
 
@@ -208,7 +215,7 @@ impl Gateway {
         let mut cached = CachedPlan {
             cache_key: lookup.cache_key(),
             table: Rc::clone(table),
-            schedule: read.schedule().clone(),
+            plan: read.distributed_plan().clone(),
             names: names.to_vec(),
         };
         if cached.rebind(lookup.parameter, self.settings.shards).is_some() {

@@ -18,7 +18,7 @@ use alloc::vec::Vec;
 #[derive(Clone, Debug)]
 pub struct PreparedQuery {
     text: String,
-    path: Option<FastPath>,
+    fast_path: Option<FastPath>,
 }
 
 #[derive(Clone, Debug)]
@@ -27,7 +27,7 @@ struct FastPath {
     table: Rc<Table>,
     index: usize,
     /// Whether the parameter is the shard key.
-    is_routed: bool,
+    is_shard_key: bool,
     projection: Vec<usize>,
 }
 
@@ -37,26 +37,29 @@ impl Cluster {
         let mut statements = parse(&text.replace("$1", "0"), self.gateway.settings.dialect)?;
         let (Some((Statement::Query(query), _)), true) = (statements.pop(), statements.is_empty())
         else {
-            return Err(SqlError::new(SqlState::FeatureNotSupported, "only a single query can be prepared"));
+            return Err(SqlError::new(
+                SqlState::FeatureNotSupported,
+                "only a single query can be prepared",
+            ));
         };
         let ends_with_parameter =
             text.trim_end().strip_suffix("$1").is_some_and(|it| it.trim_end().ends_with('='));
-        let path = super::plan_cache::PointLookup::from_query(&query)
+        let fast_path = super::plan_cache::PointLookup::from_query(&query)
             .filter(|_| ends_with_parameter)
             .and_then(|lookup| {
                 let table = self.gateway.catalog.tables.get(&lookup.table.text)?;
                 let column = table.column_position(&lookup.column.text)?;
-                let index = table.indexes.iter().position(|it| {
-                    it.columns.first() == Some(&column)
-                        && it.backing_table.is_none()
-                        && it.partial.is_none()
+                let index = table.indexes.iter().position(|index| {
+                    index.columns.first() == Some(&column)
+                        && index.backing_table.is_none()
+                        && index.partial.is_none()
                 })?;
                 let mut projection = Vec::new();
                 for item in &lookup.select.items {
                     match item {
                         SelectItem::Star(None, ..) => projection.extend(0..table.columns.len()),
                         SelectItem::Expr(expr, _) => match &expr.kind {
-                            ExprKind::Column(None, name) => {
+                            ExprKind::Column { table: None, name } => {
                                 projection.push(table.column_position(&name.text)?);
                             }
                             _ => return None,
@@ -64,31 +67,36 @@ impl Cluster {
                         SelectItem::Star(..) => return None,
                     }
                 }
-                let is_routed = table.sharding.columns == [column];
-                let is_plain = table.columns[column].data_type.is_integer()
+                let is_shard_key = table.sharding.columns == [column];
+                let is_eligible = table.columns[column].data_type.is_integer()
                     && lookup.select.from[0].first.columns.is_empty();
-                is_plain.then(|| FastPath { table: Rc::clone(table), index, is_routed, projection })
+                is_eligible.then(|| FastPath {
+                    table: Rc::clone(table),
+                    index,
+                    is_shard_key,
+                    projection,
+                })
             });
-        Ok(PreparedQuery { text: text.into(), path })
+        Ok(PreparedQuery { text: text.into(), fast_path })
     }
 
     /// Runs a prepared query. Falls back to the planner if a transaction is open, a session option
     /// is set or the schema has changed.
     pub fn execute(&mut self, prepared: &PreparedQuery, parameter: i64) -> SqlResult<Vec<Row>> {
         let (gateway, value) = (&self.gateway, Value::Integer(parameter));
-        let path = prepared.path.as_ref().filter(|path| {
-            let table = gateway.catalog.tables.get(&path.table.name);
-            table.is_some_and(|it| Rc::ptr_eq(it, &path.table))
+        let fast_path = prepared.fast_path.as_ref().filter(|fast_path| {
+            let table = gateway.catalog.tables.get(&fast_path.table.name);
+            table.is_some_and(|it| Rc::ptr_eq(it, &fast_path.table))
                 && gateway.transactions.is_idle()
                 && gateway.options.is_empty()
         });
-        let Some(FastPath { table, index, is_routed, projection }) = path else {
+        let Some(FastPath { table, index, is_shard_key, projection }) = fast_path else {
             let replies = self.run(&prepared.text.replace("$1", &parameter.to_string()))?;
             return Ok(replies.into_iter().flat_map(|it| it.rows).collect());
         };
         let stores = match &table.sharding.rule {
             ShardingRule::Reference => &self.shards[..1],
-            rule if *is_routed => core::slice::from_ref(
+            rule if *is_shard_key => core::slice::from_ref(
                 &self.shards[rule.shard(core::slice::from_ref(&value), self.shards.len())],
             ),
             _ => &self.shards[..],
@@ -96,7 +104,7 @@ impl Cluster {
         let mut rows = Vec::new();
         for store in stores {
             store.look_up(&table.name, *index, &value, &mut |row| {
-                rows.push(projection.iter().map(|at| row[*at].clone()).collect());
+                rows.push(projection.iter().map(|position| row[*position].clone()).collect());
             })?;
         }
         Ok(rows)

@@ -19,13 +19,13 @@ use smallvec::SmallVec;
 
 #[derive(Clone, Debug)]
 pub(super) struct QueryExecution {
-    schedule: DistributedPlan,
+    distributed_plan: DistributedPlan,
     /// The output of each completed stage.
     results: Vec<Option<Rc<StageOutput>>>,
     /// Half-open range of the stages awaiting responses.
     pending_stages: Range<usize>,
     /// Stage and shard of each outstanding request.
-    sent: SmallVec<[(usize, usize); 1]>,
+    outstanding: SmallVec<[(usize, usize); 1]>,
     /// Collected only for EXPLAIN ANALYZE.
     pub(super) stage_stats: Option<Vec<StageStats>>,
     /// Stack of running recursive CTEs, each with its final stage.
@@ -41,13 +41,13 @@ pub(super) enum QueryStep {
 }
 
 impl QueryExecution {
-    pub(super) fn new(schedule: DistributedPlan, settings: Settings) -> Self {
-        let results = vec![None; schedule.stages.len()];
+    pub(super) fn new(distributed_plan: DistributedPlan, settings: Settings) -> Self {
+        let results = vec![None; distributed_plan.stages.len()];
         Self {
-            schedule,
+            distributed_plan,
             results,
             pending_stages: 0..0,
-            sent: SmallVec::new(),
+            outstanding: SmallVec::new(),
             stage_stats: None,
             recursions: Vec::new(),
             settings,
@@ -55,18 +55,18 @@ impl QueryExecution {
         }
     }
 
-    pub(super) fn schedule(&self) -> &DistributedPlan {
-        &self.schedule
+    pub(super) fn distributed_plan(&self) -> &DistributedPlan {
+        &self.distributed_plan
     }
 
     /// The EXPLAIN tree; populated only if the planner kept it.
-    pub(super) fn plan(&self) -> &ExplainNode {
-        &self.schedule.explain
+    pub(super) fn explain_tree(&self) -> &ExplainNode {
+        &self.distributed_plan.explain
     }
 
     /// The stage of each outstanding request.
     pub(super) fn stages(&self) -> Vec<usize> {
-        self.sent.iter().map(|(stage, _)| *stage).collect()
+        self.outstanding.iter().map(|(stage, _)| *stage).collect()
     }
 
     /// Enables per-shard row and byte counts, for EXPLAIN ANALYZE.
@@ -77,94 +77,97 @@ impl QueryExecution {
     /// Runs until shard requests are needed or the result is complete.
     pub(super) fn advance(&mut self, responses: Vec<ShardResponse>) -> SqlResult<QueryStep> {
         self.collect_responses(responses)?;
-        let mut at = self.pending_stages.end;
-        while let Some(stage) = self.schedule.stages.get(at) {
+        let mut stage_index = self.pending_stages.end;
+        while let Some(stage) = self.distributed_plan.stages.get(stage_index) {
             match &stage.kind {
-                StageKind::Local(step) => {
-                    let rows = self.run(step)?;
-                    self.results[at] = Some(Rc::new(StageOutput::new(rows, stage.is_set)));
-                    at += 1;
+                StageKind::Local(fragment) => {
+                    let rows = self.run_locally(fragment)?;
+                    self.results[stage_index] =
+                        Some(Rc::new(StageOutput::new(rows, stage.builds_hash_set)));
+                    stage_index += 1;
                 }
-                StageKind::Iterate { .. } => at = self.iterate_recursion(at)?,
+                StageKind::Iterate { .. } => stage_index = self.iterate_recursion(stage_index)?,
                 // Reuse the result of an earlier iteration.
-                StageKind::Remote { .. } if self.results[at].is_some() => at += 1,
+                StageKind::Remote { .. } if self.results[stage_index].is_some() => stage_index += 1,
                 StageKind::Remote { .. } => {
-                    let stages = &self.schedule.stages;
+                    let stages = &self.distributed_plan.stages;
                     let is_ready = |(stage, results): &(&Stage, &Option<_>)| match &stage.kind {
                         StageKind::Remote { exchanges, .. } => {
                             results.is_none()
-                                && exchanges.iter().all(|exchange| exchange.stage < at)
+                                && exchanges.iter().all(|exchange| exchange.stage < stage_index)
                         }
                         _ => false,
                     };
-                    let next = stages[at + 1..].iter().zip(&self.results[at + 1..]);
+                    let next =
+                        stages[stage_index + 1..].iter().zip(&self.results[stage_index + 1..]);
                     let count = 1 + next.take_while(is_ready).count();
-                    self.pending_stages = at..at + count;
+                    self.pending_stages = stage_index..stage_index + count;
                     let requests = self.requests();
                     if !requests.is_empty() {
                         return Ok(QueryStep::Send(requests));
                     }
                     // No key was routed to any shard.
                     self.collect_responses(Vec::new())?;
-                    at += count;
+                    stage_index += count;
                 }
             }
         }
-        self.pending_stages = at..at;
-        self.run(&self.schedule.root).map(QueryStep::Rows)
+        self.pending_stages = stage_index..stage_index;
+        self.run_locally(&self.distributed_plan.root).map(QueryStep::Rows)
     }
 
     /// Finishes one iteration of a recursive CTE and returns the stage to run next.
-    fn iterate_recursion(&mut self, at: usize) -> SqlResult<usize> {
+    fn iterate_recursion(&mut self, stage_index: usize) -> SqlResult<usize> {
         let StageKind::Iterate {
-            step,
-            work_table: from,
-            loop_invariant: fixed,
-            union_all: all,
+            physical_plan: fragment,
+            work_table,
+            loop_invariant,
+            union_all,
             limit,
-        } = &self.schedule.stages[at].kind
+        } = &self.distributed_plan.stages[stage_index].kind
         else {
-            return Ok(at + 1);
+            return Ok(stage_index + 1);
         };
-        let (from, base) = (*from, self.results[*from].clone());
-        if self.recursions.last().is_none_or(|(stage, _)| *stage != at) {
-            let recursion = RecursionState::new(base.as_ref().map_or(&[], |it| it.rows()), *all);
-            self.recursions.push((at, recursion));
+        let (work_table, base) = (*work_table, self.results[*work_table].clone());
+        if self.recursions.last().is_none_or(|(stage, _)| *stage != stage_index) {
+            let recursion =
+                RecursionState::new(base.as_ref().map_or(&[], |it| it.rows()), *union_all);
+            self.recursions.push((stage_index, recursion));
         }
-        let Some((_, recursion)) = self.recursions.last_mut() else { return Ok(at + 1) };
+        let Some((_, recursion)) = self.recursions.last_mut() else { return Ok(stage_index + 1) };
         let limit_reached = |recursion: &RecursionState| {
             limit.is_some_and(|limit| recursion.rows.len() as u64 >= limit)
         };
-        let mut new = Vec::new();
+        let mut new_rows = Vec::new();
         if !limit_reached(recursion) {
-            let meter = recursion.meter(self.settings.work_limit).with_watch(self.settings.budget);
-            let run = Executor {
+            let meter = recursion.meter(self.settings.work_limit).with_budget(self.settings.budget);
+            let executor = Executor {
                 dialect: self.settings.dialect,
                 store: None,
                 stage_outputs: &self.results,
                 outer: None,
                 meter: &meter,
             };
-            new = run.collect_rows(step)?;
-            recursion.add_iteration(&mut new, *all, &meter)?;
+            new_rows = executor.collect_rows(fragment)?;
+            recursion.add_iteration(&mut new_rows, *union_all, &meter)?;
         }
-        if new.is_empty() || limit_reached(recursion) {
+        if new_rows.is_empty() || limit_reached(recursion) {
             let rows = core::mem::take(&mut recursion.rows);
             self.recursions.pop();
-            self.results[at] = Some(Rc::new(StageOutput::new(rows, false)));
-            return Ok(at + 1);
+            self.results[stage_index] = Some(Rc::new(StageOutput::new(rows, false)));
+            return Ok(stage_index + 1);
         }
-        for stage in (from + 1..at).filter(|it| !fixed.contains(it)) {
+        for stage in (work_table + 1..stage_index).filter(|it| !loop_invariant.contains(it)) {
             self.results[stage] = None;
         }
-        self.results[from] = Some(Rc::new(StageOutput::new(new, false)));
-        Ok(from + 1)
+        self.results[work_table] = Some(Rc::new(StageOutput::new(new_rows, false)));
+        Ok(work_table + 1)
     }
 
     fn collect_responses(&mut self, responses: Vec<ShardResponse>) -> SqlResult<()> {
-        let sent = core::mem::take(&mut self.sent);
+        let outstanding = core::mem::take(&mut self.outstanding);
         if let Some(stage_stats) = &mut self.stage_stats {
-            for (&(stage, shard), response) in sent.iter().zip(&responses) {
+            for (&(stage, shard), response) in outstanding.iter().zip(&responses) {
                 stage_stats.push(StageStats {
                     stage,
                     shard,
@@ -174,33 +177,39 @@ impl QueryExecution {
             }
         }
         let mut responses = responses.into_iter();
-        for at in self.pending_stages.clone() {
-            let stage = &self.schedule.stages[at];
+        for stage_index in self.pending_stages.clone() {
+            let stage = &self.distributed_plan.stages[stage_index];
             let (mut rows, mut blocks) = (Vec::new(), Vec::new());
-            for _ in sent.iter().filter(|it| it.0 == at) {
+            for _ in outstanding.iter().filter(|it| it.0 == stage_index) {
                 match responses.next() {
-                    Some(ShardResponse::Rows(mut more)) if rows.is_empty() => {
-                        core::mem::swap(&mut rows, &mut more);
+                    Some(ShardResponse::Rows(mut shard_rows)) if rows.is_empty() => {
+                        core::mem::swap(&mut rows, &mut shard_rows);
                     }
-                    Some(ShardResponse::Rows(mut more)) => rows.append(&mut more),
+                    Some(ShardResponse::Rows(mut shard_rows)) => rows.append(&mut shard_rows),
                     Some(ShardResponse::Groups(block)) => blocks.push(block),
                     Some(ShardResponse::Failed(error)) => return Err(error),
                     Some(ShardResponse::Done) | None => {
-                        return Err(SqlError::new(SqlState::InternalError, "expected rows in the shard response"));
+                        return Err(SqlError::new(
+                            SqlState::InternalError,
+                            "expected rows in the shard response",
+                        ));
                     }
                 }
             }
-            self.results[at] =
-                Some(Rc::new(StageOutput::new(rows, stage.is_set).with_blocks(blocks)));
+            self.results[stage_index] =
+                Some(Rc::new(StageOutput::new(rows, stage.builds_hash_set).with_blocks(blocks)));
         }
         Ok(())
     }
 
     fn requests(&mut self) -> Vec<(usize, ShardRequest)> {
         let mut requests = Vec::new();
-        for at in self.pending_stages.clone() {
-            let stage = &self.schedule.stages[at];
-            let StageKind::Remote { step, shards, exchanges } = &stage.kind else { continue };
+        for stage_index in self.pending_stages.clone() {
+            let stage = &self.distributed_plan.stages[stage_index];
+            let StageKind::Remote { physical_plan: fragment, shards, exchanges } = &stage.kind
+            else {
+                continue;
+            };
             let partitions: Vec<_> =
                 exchanges.iter().map(|exchange| self.partitions(exchange)).collect();
             for shard in shards {
@@ -209,18 +218,21 @@ impl QueryExecution {
                     partitions.get(*shard).is_some_and(|it| it.rows().is_empty())
                 };
                 if results.clone().any(|(exchange, partitions)| {
-                    is_empty(partitions) && exchange.prunes_shards(step)
+                    is_empty(partitions) && exchange.prunes_shards(fragment)
                 }) {
                     continue;
                 }
-                self.sent.push((at, *shard));
+                self.outstanding.push((stage_index, *shard));
                 let results = results.map(|(exchange, partitions)| {
                     (
                         exchange.stage,
                         Rc::clone(&partitions[if partitions.len() == 1 { 0 } else { *shard }]),
                     )
                 });
-                requests.push((*shard, ShardRequest::Run(Rc::clone(step), results.collect())));
+                requests.push((
+                    *shard,
+                    ShardRequest::Run { fragment: Rc::clone(fragment), inputs: results.collect() },
+                ));
             }
         }
         requests
@@ -241,15 +253,15 @@ impl QueryExecution {
         partitions.into_iter().map(|rows| Rc::new(StageOutput::new(rows, false))).collect()
     }
 
-    fn run(&self, step: &PhysicalPlan) -> SqlResult<Vec<Row>> {
-        let meter = ResourceMeter::new(self.settings.work_limit).with_watch(self.settings.budget);
-        let run = Executor {
+    fn run_locally(&self, fragment: &PhysicalPlan) -> SqlResult<Vec<Row>> {
+        let meter = ResourceMeter::new(self.settings.work_limit).with_budget(self.settings.budget);
+        let executor = Executor {
             dialect: self.settings.dialect,
             store: None,
             stage_outputs: &self.results,
             outer: None,
             meter: &meter,
         };
-        run.collect_rows(step)
+        executor.collect_rows(fragment)
     }
 }

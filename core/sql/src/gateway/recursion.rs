@@ -52,9 +52,8 @@ impl RecursionState {
                 "recursive query exceeded the limit of {} iterations",
                 limits::MAX_RECURSIVE_ITERATIONS
             );
-            return Err(
-                SqlError::new(SqlState::ConfigurationLimitExceeded, message).hint("add a termination condition, or use UNION instead of UNION ALL")
-            );
+            return Err(SqlError::new(SqlState::ConfigurationLimitExceeded, message)
+                .hint("add a termination condition, or use UNION instead of UNION ALL"));
         }
         if !union_all {
             rows.retain(|row| self.seen.intern(row).1);

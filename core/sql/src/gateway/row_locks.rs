@@ -55,7 +55,7 @@ pub(super) struct RowLocker {
     /// Output for each row processed so far; empty while its recheck is pending or if that failed.
     locked: Vec<Vec<Row>>,
     /// Concurrently updated rows: the slot in `locked` and the row ID for each target.
-    changed: Vec<(usize, Vec<i64>)>,
+    pending_rechecks: Vec<(usize, Vec<i64>)>,
 }
 
 pub(super) enum LockProgress {
@@ -69,8 +69,10 @@ pub(super) enum LockProgress {
 /// ID.
 pub(super) fn changes_unique_key(table: &Table, positions: &[usize], row: &[Value]) -> bool {
     let new = row.get(table.columns.len() + 1..).unwrap_or_default();
-    let mut changed = positions.iter().zip(new).filter(|(at, new)| row[**at] != **new);
-    changed.any(|(at, _)| table.indexes.iter().any(|it| it.unique && it.references_column(*at)))
+    let mut changed = positions.iter().zip(new).filter(|(position, new)| row[**position] != **new);
+    changed.any(|(position, _)| {
+        table.indexes.iter().any(|it| it.unique && it.references_column(*position))
+    })
 }
 
 impl RowLocker {
@@ -79,25 +81,28 @@ impl RowLocker {
         continuation: Continuation,
         read: &QueryExecution,
     ) -> Result<Self, Continuation> {
-        let target = |table: &Table, at: usize, strength| RowLockTarget {
+        let target = |table: &Table, position: usize, strength| RowLockTarget {
             table: table.name.as_str().into(),
-            row_id_position: at,
+            row_id_position: position,
             strength,
         };
         let (targets, wait_policy, purpose, limit, sort_by_row_id) = match &continuation {
-            Continuation::Update(table, positions, _) => {
+            Continuation::Update { table, positions, .. } => {
                 let target = target(table, table.columns.len(), LockStrength::NoKeyUpdate);
-                let purpose = LockPurpose::Update { table: Rc::clone(table), assigned_columns: positions.clone() };
+                let purpose = LockPurpose::Update {
+                    table: Rc::clone(table),
+                    assigned_columns: positions.clone(),
+                };
                 (vec![target], LockWaitPolicy::Wait, purpose, None, true)
             }
             Continuation::Delete(table, options) => {
-                let at = if options.full_rows {
+                let position = if options.full_rows {
                     table.columns.len()
                 } else {
                     table.sharding.columns.len()
                 };
                 (
-                    vec![target(table, at, LockStrength::Update)],
+                    vec![target(table, position, LockStrength::Update)],
                     LockWaitPolicy::Wait,
                     LockPurpose::Delete,
                     None,
@@ -106,12 +111,18 @@ impl RowLocker {
             }
             Continuation::LockingSelect(lock) => {
                 let limit = lock.limit.map(|limit| limit.saturating_add(lock.offset));
-                (lock.targets.clone(), lock.wait_policy, LockPurpose::Select, limit, lock.sort_by_row_id)
+                (
+                    lock.targets.clone(),
+                    lock.wait_policy,
+                    LockPurpose::Select,
+                    limit,
+                    lock.sort_by_row_id,
+                )
             }
             _ => return Err(continuation),
         };
         let recheck_query = Box::new(read.clone());
-        let (rows, locked, changed) = (Vec::new(), Vec::new(), Vec::new());
+        let (rows, locked, pending_rechecks) = (Vec::new(), Vec::new(), Vec::new());
         Ok(Self {
             continuation,
             recheck_query,
@@ -123,7 +134,7 @@ impl RowLocker {
             rows,
             next: 0,
             locked,
-            changed,
+            pending_rechecks,
         })
     }
 
@@ -133,7 +144,7 @@ impl RowLocker {
 
     /// Accepts the result of the initial read or of a recheck.
     pub(super) fn accept_rows(&mut self, rows: Vec<Row>) {
-        if self.changed.is_empty() {
+        if self.pending_rechecks.is_empty() {
             self.rows = rows;
             if self.sort_by_row_id {
                 let mut rows = core::mem::take(&mut self.rows);
@@ -144,13 +155,13 @@ impl RowLocker {
         }
         for row in rows {
             let row_ids = self.row_ids(&row);
-            if let Some((at, _)) =
-                self.changed.iter().find(|(_, changed_ids)| *changed_ids == row_ids)
+            if let Some((position, _)) =
+                self.pending_rechecks.iter().find(|(_, changed_ids)| *changed_ids == row_ids)
             {
-                self.locked[*at].push(row);
+                self.locked[*position].push(row);
             }
         }
-        self.changed.clear();
+        self.pending_rechecks.clear();
     }
 
     pub(super) fn recheck_query(&self) -> Box<QueryExecution> {
@@ -158,8 +169,9 @@ impl RowLocker {
     }
 
     fn recheck_rows(&self) -> RecheckRows {
-        let rows = |(at, target): (usize, &RowLockTarget)| {
-            let row_ids = self.changed.iter().map(|(_, row_ids)| row_ids[at]).collect();
+        let rows = |(position, target): (usize, &RowLockTarget)| {
+            let row_ids =
+                self.pending_rechecks.iter().map(|(_, row_ids)| row_ids[position]).collect();
             (Rc::clone(&target.table), row_ids)
         };
         Some(self.targets.iter().enumerate().map(rows).collect())
@@ -181,12 +193,14 @@ impl RowLocker {
                 // The row ID is NULL on the unmatched side of an outer join.
                 let Value::Integer(row_id) = row[target.row_id_position] else { continue };
                 let key_update = match &self.purpose {
-                    LockPurpose::Update { table, assigned_columns } => changes_unique_key(table, assigned_columns, row),
+                    LockPurpose::Update { table, assigned_columns } => {
+                        changes_unique_key(table, assigned_columns, row)
+                    }
                     LockPurpose::Select | LockPurpose::Delete => false,
                 };
                 let modifies_row = !matches!(self.purpose, LockPurpose::Select);
                 let strength = if key_update { LockStrength::Update } else { target.strength };
-                let lock_target = LockTarget::Row(Rc::clone(&target.table), row_id);
+                let lock_target = LockTarget::Row { table: Rc::clone(&target.table), row_id };
                 // Above READ COMMITTED, fail without waiting if the row has already changed.
                 if let Some(is_deleted) =
                     gateway.transactions.changed_since_snapshot(txn_id, &target.table, row_id)
@@ -204,9 +218,10 @@ impl RowLocker {
                         }
                         LockWaitPolicy::NoWait => {
                             let table = &target.table;
-                            return Err(SqlError::new(SqlState::LockNotAvailable, format!(
-                                "could not obtain lock on row in relation \"{table}\""
-                            )));
+                            return Err(SqlError::new(
+                                SqlState::LockNotAvailable,
+                                format!("could not obtain lock on row in relation \"{table}\""),
+                            ));
                         }
                         LockWaitPolicy::SkipLocked => {
                             self.next += 1;
@@ -231,8 +246,8 @@ impl RowLocker {
                 continue;
             }
             let row_ids = self.row_ids(row);
-            if !self.changed.iter().any(|(_, changed_ids)| *changed_ids == row_ids) {
-                self.changed.push((self.locked.len(), row_ids));
+            if !self.pending_rechecks.iter().any(|(_, changed_ids)| *changed_ids == row_ids) {
+                self.pending_rechecks.push((self.locked.len(), row_ids));
                 self.locked.push(Vec::new());
             }
             // Recheck now, to avoid locking more rows than LIMIT needs.
@@ -240,7 +255,7 @@ impl RowLocker {
                 break;
             }
         }
-        if !self.changed.is_empty() {
+        if !self.pending_rechecks.is_empty() {
             return Ok(LockProgress::Recheck(self.recheck_rows()));
         }
         Ok(LockProgress::Done(core::mem::take(&mut self.locked).into_iter().flatten().collect()))
@@ -251,15 +266,14 @@ impl super::TransactionManager {
     /// Handles a row changed since the snapshot: a serialization failure at any level above READ
     /// COMMITTED.
     pub(super) fn check_concurrent_update(&self, txn_id: TxnId, is_deleted: bool) -> SqlResult<()> {
-        if self
-            .open
-            .get(&txn_id)
-            .is_none_or(|txn| txn.level() == IsolationLevel::ReadCommitted)
-        {
+        if self.open.get(&txn_id).is_none_or(|txn| txn.level() == IsolationLevel::ReadCommitted) {
             return Ok(());
         }
         let operation = if is_deleted { "delete" } else { "update" };
-        Err(SqlError::new(SqlState::SerializationFailure, format!("could not serialize access due to concurrent {operation}")))
+        Err(SqlError::new(
+            SqlState::SerializationFailure,
+            format!("could not serialize access due to concurrent {operation}"),
+        ))
     }
 }
 

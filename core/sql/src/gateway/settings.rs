@@ -22,9 +22,9 @@ pub struct Settings {
 pub enum DefaultSharding {
     /// By hash of the first primary key column, or else of the first column.
     #[default]
-    Key,
+    HashPrimaryKey,
     /// By hash of the last column.
-    Last,
+    HashLastColumn,
     /// By consistent hashing of the same column as `HashPrimaryKey`.
     Ring,
     /// By ranges of the first column, with bounds that suit small numbers.
@@ -51,8 +51,8 @@ impl Default for Settings {
 impl DefaultSharding {
     /// Every variant with its keyword.
     pub const ALL: [(&'static str, Self); 6] = [
-        ("key", Self::Key),
-        ("last", Self::Last),
+        ("key", Self::HashPrimaryKey),
+        ("last", Self::HashLastColumn),
         ("ring", Self::Ring),
         ("range", Self::Range),
         ("list", Self::List),

@@ -23,29 +23,29 @@ impl Gateway {
     pub(super) fn resolve_sharding(
         &self,
         table: &Table,
-        by: Option<&ShardBy>,
+        clause: Option<&ShardBy>,
     ) -> SqlResult<Sharding> {
-        if let Some(by) = by {
-            return self.bind_shard_by(table, by);
+        if let Some(clause) = clause {
+            return self.bind_shard_by(table, clause);
         }
         let primary = table.indexes.iter().find(|it| it.primary);
-        let first = primary.and_then(|it| it.columns.first()).copied().unwrap_or(0);
+        let key_column = primary.and_then(|it| it.columns.first()).copied().unwrap_or(0);
         let numbers = |numbers: &[i64]| numbers.iter().map(|it| Value::Integer(*it)).collect();
         // The range bounds and list values are arbitrary; they spread small test data over shards.
         Ok(match self.settings.default_sharding {
-            DefaultSharding::Key => Sharding::by_column(first, ShardingRule::Hash),
-            DefaultSharding::Last => {
+            DefaultSharding::HashPrimaryKey => Sharding::by_column(key_column, ShardingRule::Hash),
+            DefaultSharding::HashLastColumn => {
                 Sharding::by_column(table.columns.len() - 1, ShardingRule::Hash)
             }
             DefaultSharding::Ring => {
-                Sharding::by_column(first, ShardingRule::ring(self.settings.shards))
+                Sharding::by_column(key_column, ShardingRule::ring(self.settings.shards))
             }
             DefaultSharding::Range => {
                 let bounds = [3, 10, 40, 75, 110, 150, 200, 500, 5_000, 50_000]
                     .chunks(1)
                     .map(numbers)
                     .collect();
-                Sharding::by_column(first, ShardingRule::Range(bounds))
+                Sharding::by_column(key_column, ShardingRule::Range(bounds))
             }
             DefaultSharding::List => {
                 let lists = vec![
@@ -53,15 +53,17 @@ impl Gateway {
                     numbers(&[1, 4, 7, 110]),
                     numbers(&[2, 5, 8]),
                 ];
-                Sharding::by_column(first, ShardingRule::List(lists))
+                Sharding::by_column(key_column, ShardingRule::List(lists))
             }
             DefaultSharding::Reference => Sharding::by_column(0, ShardingRule::Reference),
         })
     }
 
-    fn bind_shard_by(&self, table: &Table, by: &ShardBy) -> SqlResult<Sharding> {
-        let outer = self.bind_shard_level(table, by)?;
-        let Some((sub_clause, count_expr)) = by.subpartition.as_deref() else { return Ok(outer) };
+    fn bind_shard_by(&self, table: &Table, clause: &ShardBy) -> SqlResult<Sharding> {
+        let outer = self.bind_shard_level(table, clause)?;
+        let Some((sub_clause, count_expr)) = clause.subpartition.as_deref() else {
+            return Ok(outer);
+        };
         let inner = self.bind_shard_level(table, sub_clause)?;
         let is_unnestable = |rule: &ShardingRule| {
             matches!(
@@ -70,27 +72,36 @@ impl Gateway {
             )
         };
         if is_unnestable(&outer.rule) || is_unnestable(&inner.rule) {
-            return Err(SqlError::at(SqlState::InvalidTableDefinition, sub_clause.span, "both partitioning levels must use HASH, RANGE or LIST"));
+            return Err(SqlError::at(
+                SqlState::InvalidTableDefinition,
+                sub_clause.span,
+                "both partitioning levels must use HASH, RANGE or LIST",
+            ));
         }
         let count = Binder::new(&self.catalog, self.settings.dialect).eval_constant(count_expr)?;
         let Value::Integer(count @ 1..=MAX_SUBPARTITIONS) = count else {
             let message = format!("subpartition count must be between 1 and {MAX_SUBPARTITIONS}");
             return Err(SqlError::at(SqlState::InvalidParameterValue, count_expr.span, message));
         };
-        let (width, mut columns) = (outer.columns.len(), outer.columns);
+        let (outer_column_count, mut columns) = (outer.columns.len(), outer.columns);
         columns.extend(inner.columns);
-        let sub =
-            Subpartitioning { outer: outer.rule, width, inner: inner.rule, count: count as usize };
-        Ok(Sharding { columns, rule: ShardingRule::Subpartitioned(sub.into()) })
+        let levels = Subpartitioning {
+            outer: outer.rule,
+            outer_column_count,
+            inner: inner.rule,
+            shards_per_partition: count as usize,
+        };
+        Ok(Sharding { columns, rule: ShardingRule::Subpartitioned(levels.into()) })
     }
 
-    fn bind_shard_level(&self, table: &Table, by: &ShardBy) -> SqlResult<Sharding> {
-        let reject = |reason: &str| Err(SqlError::at(SqlState::InvalidTableDefinition, by.span, reason));
+    fn bind_shard_level(&self, table: &Table, clause: &ShardBy) -> SqlResult<Sharding> {
+        let reject =
+            |reason: &str| Err(SqlError::at(SqlState::InvalidTableDefinition, clause.span, reason));
         let (mut columns, mut types) = (Vec::new(), Vec::new());
-        for name in &by.columns {
-            let at = column_position(table, name)?;
-            columns.push(at);
-            types.push(table.columns[at].data_type);
+        for name in &clause.columns {
+            let position = column_position(table, name)?;
+            columns.push(position);
+            types.push(table.columns[position].data_type);
         }
         if columns.len() > limits::MAX_SHARD_KEY_COLUMNS {
             return reject(&format!(
@@ -98,19 +109,27 @@ impl Gateway {
                 limits::MAX_SHARD_KEY_COLUMNS
             ));
         }
-        let rule = match (&by.method, &*types) {
+        let rule = match (&clause.method, &*types) {
             (ShardMethod::Reference, _) => {
                 return Ok(Sharding::by_column(0, ShardingRule::Reference));
             }
             (ShardMethod::Hash, _) => ShardingRule::Hash,
             (ShardMethod::Ring, _) => ShardingRule::ring(self.settings.shards),
-            (ShardMethod::VendorHash(keyword), [kind]) => {
-                let product = parse_choice(keyword, &VendorHash::ALL)?;
-                let Some(kind) = product.key_type(*kind) else {
-                    let message = format!("hash function \"{}\" does not support type {}", keyword.text, kind.name());
-                    return Err(SqlError::at(SqlState::DatatypeMismatch, by.columns[0].span, message));
+            (ShardMethod::VendorHash(keyword), [data_type]) => {
+                let vendor = parse_choice(keyword, &VendorHash::ALL)?;
+                let Some(data_type) = vendor.key_type(*data_type) else {
+                    let message = format!(
+                        "hash function \"{}\" does not support type {}",
+                        keyword.text,
+                        data_type.name()
+                    );
+                    return Err(SqlError::at(
+                        SqlState::DatatypeMismatch,
+                        clause.columns[0].span,
+                        message,
+                    ));
                 };
-                ShardingRule::Vendor(product, kind)
+                ShardingRule::Vendor(vendor, data_type)
             }
             (ShardMethod::List(lists), [_]) => {
                 ShardingRule::List(self.eval_constant_lists(lists, &types)?)
@@ -129,19 +148,19 @@ impl Gateway {
                 ShardingRule::Range(bounds)
             }
             (ShardMethod::ColocateWith(name), _) => {
-                let other = self.resolve_table(name)?;
-                let Sharding { columns: key, rule } = &other.sharding;
-                let fits = |(at, kind): (&usize, &Type)| {
-                    other.columns[*at].data_type.has_same_representation(*kind)
+                let colocated_table = self.resolve_table(name)?;
+                let Sharding { columns: key, rule } = &colocated_table.sharding;
+                let is_compatible = |(position, data_type): (&usize, &Type)| {
+                    colocated_table.columns[*position].data_type.has_same_representation(*data_type)
                 };
                 if *rule == ShardingRule::Reference
                     || key.len() != types.len()
-                    || !key.iter().zip(&types).all(fits)
+                    || !key.iter().zip(&types).all(is_compatible)
                 {
                     return reject(&format!(
                         "shard key does not match {} of table \"{}\"",
-                        other.describe_sharding(),
-                        other.name
+                        colocated_table.describe_sharding(),
+                        colocated_table.name
                     ));
                 }
                 rule.clone()
@@ -158,17 +177,17 @@ impl Gateway {
     ) -> SqlResult<Vec<Vec<Value>>> {
         let dialect = self.settings.dialect;
         let mut binder = Binder::new(&self.catalog, dialect);
-        let mut all = Vec::new();
+        let mut value_lists = Vec::new();
         for list in lists {
             let mut values = Vec::new();
-            for (expr, kind) in list.iter().zip(types.iter().cycle()) {
+            for (expr, data_type) in list.iter().zip(types.iter().cycle()) {
                 values.push(
-                    cast(&binder.eval_constant(expr)?, *kind, dialect)
+                    cast(&binder.eval_constant(expr)?, *data_type, dialect)
                         .map_err(|it| it.with_span(expr.span))?,
                 );
             }
-            all.push(values);
+            value_lists.push(values);
         }
-        Ok(all)
+        Ok(value_lists)
     }
 }

@@ -17,7 +17,7 @@ use crate::executor::{Executor, PhysicalExpr, ResourceMeter};
 use crate::limits;
 use crate::optimizer::compile_scalar;
 use crate::plan::{LogicalOp, LogicalPlan, PlanExpr};
-use crate::shard::{Snapshot, CommitSeq, TxnId};
+use crate::shard::{CommitSeq, Snapshot, TxnId};
 use crate::value::Row;
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
@@ -46,7 +46,7 @@ struct SsiTxn {
     /// Writers that must serialize after this transaction.
     out_conflicts: Vec<TxnId>,
     /// Commit sequence number, once committed.
-    commit: Option<CommitSeq>,
+    commit_seq: Option<CommitSeq>,
     /// Chosen as a victim; fails at its next check.
     doomed: bool,
     /// A prepared transaction cannot be a victim and may commit at any time.
@@ -89,7 +89,7 @@ fn collect_subquery_locks(expr: &PlanExpr, locks: &mut Vec<PredicateLock>) {
     if let Some(query) = expr.subquery() {
         collect_locks(query, locks);
     }
-    expr.for_each_child(&mut |part| collect_subquery_locks(part, locks));
+    expr.for_each_child(&mut |child| collect_subquery_locks(child, locks));
 }
 
 impl PredicateLock {
@@ -100,11 +100,12 @@ impl PredicateLock {
         let Some(row) = row else { return true };
         let meter = ResourceMeter::new(limits::DEFAULT_WORK_LIMIT);
         let dialect = Dialect::Postgres;
-        let run = Executor { dialect, store: None, stage_outputs: &[], outer: None, meter: &meter };
+        let executor =
+            Executor { dialect, store: None, stage_outputs: &[], outer: None, meter: &meter };
         // Conservatively treat an evaluation error as a match.
         self.conditions
             .iter()
-            .all(|it| run.evaluate_predicate(it, row).map_or(true, |it| it == Some(true)))
+            .all(|it| executor.evaluate_predicate(it, row).map_or(true, |it| it == Some(true)))
     }
 }
 
@@ -118,7 +119,7 @@ impl SsiTracker {
     pub(super) fn active_writers(&self) -> Vec<TxnId> {
         self.0
             .iter()
-            .filter(|(_, it)| it.commit.is_none() && !it.read_only)
+            .filter(|(_, it)| it.commit_seq.is_none() && !it.read_only)
             .map(|(txn_id, _)| *txn_id)
             .collect()
     }
@@ -126,7 +127,7 @@ impl SsiTracker {
     /// Returns the commit sequence numbers of the transaction's committed out-conflicts.
     pub(super) fn out_conflict_commits(&self, txn_id: TxnId) -> Vec<CommitSeq> {
         let out_conflicts = self.0.get(&txn_id).map_or(&[][..], |it| &it.out_conflicts);
-        out_conflicts.iter().filter_map(|it| self.0.get(it)?.commit).collect()
+        out_conflicts.iter().filter_map(|it| self.0.get(it)?.commit_seq).collect()
     }
 
     /// Runs the last check that can fail this transaction. Later conflicts abort other transactions
@@ -146,14 +147,15 @@ impl SsiTracker {
     /// Returns the other transactions that are invisible to this one's snapshot.
     fn concurrent(&self, txn_id: TxnId) -> Vec<TxnId> {
         let Some(txn) = self.0.get(&txn_id) else { return Vec::new() };
-        let unseen = |it: &SsiTxn| it.commit.is_none_or(|commit| !txn.snapshot.sees(commit));
-        let others = self.0.iter().filter(|(other, it)| **other != txn_id && unseen(it));
+        let is_concurrent =
+            |it: &SsiTxn| it.commit_seq.is_none_or(|commit| !txn.snapshot.sees(commit));
+        let others = self.0.iter().filter(|(other, it)| **other != txn_id && is_concurrent(it));
         others.map(|(other, _)| *other).collect()
     }
 
     fn add_rw_conflict(&mut self, reader: TxnId, writer: TxnId) {
-        for (one, other, is_reader) in [(reader, writer, true), (writer, reader, false)] {
-            if let Some(txn) = self.0.get_mut(&one) {
+        for (endpoint, other, is_reader) in [(reader, writer, true), (writer, reader, false)] {
+            if let Some(txn) = self.0.get_mut(&endpoint) {
                 let list = if is_reader { &mut txn.out_conflicts } else { &mut txn.in_conflicts };
                 if !list.contains(&other) {
                     list.push(other);
@@ -206,7 +208,8 @@ impl SsiTracker {
         self.doom_victims();
         match self.0.get(&txn_id) {
             Some(txn) if txn.doomed => {
-                Err(SqlError::new(SqlState::SerializationFailure, SERIALIZATION_FAILURE).hint("the transaction might succeed if retried"))
+                Err(SqlError::new(SqlState::SerializationFailure, SERIALIZATION_FAILURE)
+                    .hint("the transaction might succeed if retried"))
             }
             _ => Ok(()),
         }
@@ -214,27 +217,27 @@ impl SsiTracker {
 
     /// Finds a dangerous structure and returns the transaction to abort, preferring the pivot.
     fn find_victim(&self) -> Option<TxnId> {
-        let is_abortable = |it: &SsiTxn| it.commit.is_none() && !it.doomed && !it.prepared;
+        let is_abortable = |it: &SsiTxn| it.commit_seq.is_none() && !it.doomed && !it.prepared;
         for (txn_id, pivot) in self.0.iter().filter(|(_, it)| !it.doomed) {
             for out_id in &pivot.out_conflicts {
                 let Some(out_txn) = self.0.get(out_id).filter(|it| !it.doomed) else { continue };
                 // An active transaction may still commit first.
-                let commit = out_txn.commit.unwrap_or(CommitSeq::MAX);
-                if pivot.commit.is_some_and(|it| it < commit) {
+                let out_commit = out_txn.commit_seq.unwrap_or(CommitSeq::MAX);
+                if pivot.commit_seq.is_some_and(|it| it < out_commit) {
                     continue;
                 }
                 for in_id in &pivot.in_conflicts {
-                    let Some(txn) = self.0.get(in_id).filter(|it| !it.doomed) else { continue };
-                    let is_later = txn.commit.is_none_or(|it| it >= commit);
+                    let Some(in_txn) = self.0.get(in_id).filter(|it| !it.doomed) else { continue };
+                    let commits_after_out = in_txn.commit_seq.is_none_or(|it| it >= out_commit);
                     // A read-only transaction is safe unless `out_txn` committed before its
                     // snapshot.
-                    let is_read_only = txn.commit.is_some() && txn.writes.is_empty();
-                    if !is_later || is_read_only && !txn.snapshot.sees(commit) {
+                    let is_read_only = in_txn.commit_seq.is_some() && in_txn.writes.is_empty();
+                    if !commits_after_out || is_read_only && !in_txn.snapshot.sees(out_commit) {
                         continue;
                     }
                     if is_abortable(out_txn) {
                         // If `out_txn` committed, no abortable transaction would remain.
-                        if pivot.prepared && (txn.prepared || in_id == out_id) {
+                        if pivot.prepared && (in_txn.prepared || in_id == out_id) {
                             return Some(*out_id);
                         }
                         continue;
@@ -242,7 +245,7 @@ impl SsiTracker {
                     if is_abortable(pivot) {
                         return Some(*txn_id);
                     }
-                    if is_abortable(txn) {
+                    if is_abortable(in_txn) {
                         return Some(*in_id);
                     }
                 }
@@ -253,14 +256,14 @@ impl SsiTracker {
 
     pub(super) fn commit(&mut self, txn_id: TxnId, commit: CommitSeq) {
         if let Some(txn) = self.0.get_mut(&txn_id) {
-            txn.commit = Some(commit);
+            txn.commit_seq = Some(commit);
             self.doom_victims();
         }
         self.collect_garbage();
     }
 
     pub(super) fn abort(&mut self, txn_id: TxnId) {
-        if self.0.get(&txn_id).is_some_and(|it| it.commit.is_none()) {
+        if self.0.get(&txn_id).is_some_and(|it| it.commit_seq.is_none()) {
             self.0.remove(&txn_id);
             for txn in self.0.values_mut() {
                 txn.in_conflicts.retain(|it| *it != txn_id);
@@ -272,21 +275,22 @@ impl SsiTracker {
 
     /// Drops committed transactions that every active snapshot sees.
     fn collect_garbage(&mut self) {
-        let open: Vec<Snapshot> = self
+        let active_snapshots: Vec<Snapshot> = self
             .0
             .values()
-            .filter(|it| it.commit.is_none())
+            .filter(|it| it.commit_seq.is_none())
             .map(|it| it.snapshot.clone())
             .collect();
-        let unseen = |it: &SsiTxn| {
-            it.commit.is_none_or(|commit| !open.iter().all(|snapshot| snapshot.sees(commit)))
+        let is_concurrent = |txn: &SsiTxn| {
+            txn.commit_seq
+                .is_none_or(|commit| !active_snapshots.iter().all(|snapshot| snapshot.sees(commit)))
         };
         // Keep the out-conflicts of retained transactions: they can still complete a dangerous
         // structure.
-        let concurrent = self.0.values().filter(|it| unseen(it));
+        let concurrent = self.0.values().filter(|it| is_concurrent(it));
         let out_conflicts: Vec<TxnId> =
             concurrent.flat_map(|it| it.out_conflicts.iter().copied()).collect();
-        self.0.retain(|txn_id, it| unseen(it) || out_conflicts.contains(txn_id));
+        self.0.retain(|txn_id, it| is_concurrent(it) || out_conflicts.contains(txn_id));
     }
 }
 
@@ -301,12 +305,12 @@ impl Gateway {
         &mut self,
         table: &str,
         rows: &[&[Row]],
-        unknown: bool,
+        has_unknown_rows: bool,
     ) -> SqlResult<()> {
         let Some(txn) = self.current_txn.filter(|_| self.is_serializable()) else { return Ok(()) };
         let table: Rc<str> = table.into();
         let rows = rows.iter().copied().flatten().map(|row| Some(Rc::clone(row)));
-        let rows = rows.chain(unknown.then_some(None));
+        let rows = rows.chain(has_unknown_rows.then_some(None));
         let writes = rows.map(|row| (Rc::clone(&table), row)).collect();
         self.transactions.ssi.record_writes(txn, writes)
     }

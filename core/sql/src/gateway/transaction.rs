@@ -10,7 +10,9 @@ use super::ssi::SsiTracker;
 use crate::SqlState;
 use crate::error::{SqlError, SqlResult};
 use crate::parse::statement::{IsolationLevel, TransactionModes};
-use crate::shard::{GcWatermark, RecheckRows, ShardRequest, Snapshot, TxnContext, CommitSeq, TxnId};
+use crate::shard::{
+    CommitSeq, GcWatermark, RecheckRows, ShardRequest, Snapshot, TxnContext, TxnId,
+};
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -38,7 +40,7 @@ pub(super) struct Transaction {
     /// A statement failed; further statements are rejected until a rollback.
     pub(super) failed: bool,
     /// The identifier given to PREPARE TRANSACTION.
-    pub(super) name: Option<String>,
+    pub(super) prepared_name: Option<String>,
     /// COMMIT PREPARED or ROLLBACK PREPARED is in progress.
     pub(super) is_finishing: bool,
     /// DEFERRABLE: the transactions that may yet make its snapshot unsafe.
@@ -106,10 +108,10 @@ impl Transaction {
         (0..self.write_ids.len()).filter(|shard| !self.write_ids[*shard].is_empty()).collect()
     }
 
-    fn discard_writes_from(&mut self, from: u32) {
-        self.write_ids.iter_mut().for_each(|write_ids| write_ids.retain(|it| *it < from));
-        self.written_rows.retain(|it| it.write_id < from);
-        self.deferred_effects.retain(|it| it.write_id < from);
+    fn discard_writes_from(&mut self, first_write_id: u32) {
+        self.write_ids.iter_mut().for_each(|write_ids| write_ids.retain(|it| *it < first_write_id));
+        self.written_rows.retain(|it| it.write_id < first_write_id);
+        self.deferred_effects.retain(|it| it.write_id < first_write_id);
     }
 
     /// Records the next write's row IDs, each with whether it is a deletion.
@@ -120,9 +122,12 @@ impl Transaction {
     ) {
         let name: Rc<str> = table.into();
         let next_write_id = self.next_write_id;
-        self.written_rows.extend(
-            rows.map(|(row_id, deleted)| WrittenRow { write_id: next_write_id, table: Rc::clone(&name), row_id, deleted }),
-        );
+        self.written_rows.extend(rows.map(|(row_id, deleted)| WrittenRow {
+            write_id: next_write_id,
+            table: Rc::clone(&name),
+            row_id,
+            deleted,
+        }));
     }
 
     /// Saves the last write's row count and ASYNC index changes until commit.
@@ -133,7 +138,12 @@ impl Transaction {
         index_deltas: AsyncIndexDeltas,
     ) {
         let write_id = self.next_write_id.saturating_sub(1);
-        self.deferred_effects.push(DeferredEffects { write_id, table, row_count_deltas, index_deltas });
+        self.deferred_effects.push(DeferredEffects {
+            write_id,
+            table,
+            row_count_deltas,
+            index_deltas,
+        });
     }
 }
 
@@ -146,7 +156,7 @@ impl TransactionManager {
 
     /// The number of open transactions.
     #[must_use]
-    pub fn count(&self) -> usize {
+    pub fn open_count(&self) -> usize {
         self.open.len()
     }
 
@@ -230,7 +240,7 @@ impl TransactionManager {
 
     fn gc_watermark(&self) -> GcWatermark {
         let open = self.open.keys().chain(self.committing.iter().map(|pending| &pending.txn_id));
-        let transaction = open.copied().min().unwrap_or(self.last_txn_id.next());
+        let min_active_txn = open.copied().min().unwrap_or(self.last_txn_id.next());
         let current_snapshot = self.current_snapshot();
         let snapshots = self
             .open
@@ -239,9 +249,13 @@ impl TransactionManager {
             .chain([&current_snapshot]);
         // For each snapshot, the sequence number up to which it sees every commit.
         let horizons = snapshots.map(|snapshot| {
-            snapshot.in_progress.iter().map(|seq| seq.previous()).fold(snapshot.last_commit, Ord::min)
+            snapshot
+                .in_progress
+                .iter()
+                .map(|seq| seq.previous())
+                .fold(snapshot.last_commit, Ord::min)
         });
-        GcWatermark { transaction, commit: horizons.min().unwrap_or_default() }
+        GcWatermark { min_active_txn, commit_horizon: horizons.min().unwrap_or_default() }
     }
 
     /// Wraps reads and writes in a `TxnContext`, and assigns a write ID if the round writes.
@@ -257,14 +271,14 @@ impl TransactionManager {
         let next_write_id = txn.next_write_id;
         let mut written_shards = Vec::new();
         let mut attach_context = |(shard, request): (usize, ShardRequest)| {
-            if matches!(request, ShardRequest::Prepare(..) | ShardRequest::Commit(..)) {
+            if matches!(request, ShardRequest::Prepare { .. } | ShardRequest::Commit { .. }) {
                 return (shard, request);
             }
-            if matches!(request, ShardRequest::Write(..)) {
+            if matches!(request, ShardRequest::Write { .. }) {
                 written_shards.push(shard);
             }
             let context = TxnContext {
-                transaction: txn_id,
+                txn_id: txn_id,
                 snapshot: snapshot.clone(),
                 write_ids: txn.write_ids.get(shard).cloned().unwrap_or_default(),
                 next_write_id,
@@ -286,22 +300,23 @@ impl TransactionManager {
         &self,
         txn_id: TxnId,
         table: &Rc<str>,
-        row: i64,
+        row_id: i64,
     ) -> Option<bool> {
-        let (commit, deleted) = self.recent_writes.get(&(Rc::clone(table), row))?;
+        let (commit, deleted) = self.recent_writes.get(&(Rc::clone(table), row_id))?;
         let txn = self.open.get(&txn_id)?;
         // Above READ COMMITTED, foreign key actions also compare against the transaction's own
         // snapshot.
-        let first =
+        let own_snapshot =
             txn.saved_snapshot.as_ref().filter(|_| txn.level() != IsolationLevel::ReadCommitted);
-        let snapshot = first.or(txn.snapshot.as_ref())?;
+        let snapshot = own_snapshot.or(txn.snapshot.as_ref())?;
         (!snapshot.sees(*commit)).then_some(*deleted)
     }
 
     /// Returns the transaction that is committing a write to the row.
-    pub(super) fn committing_writer(&self, table: &Rc<str>, row: i64) -> Option<TxnId> {
-        let wrote_row =
-            |txn: &Transaction| txn.written_rows.iter().any(|it| it.row_id == row && it.table == *table);
+    pub(super) fn committing_writer(&self, table: &Rc<str>, row_id: i64) -> Option<TxnId> {
+        let wrote_row = |txn: &Transaction| {
+            txn.written_rows.iter().any(|it| it.row_id == row_id && it.table == *table)
+        };
         let mut committing = self.committing.iter().map(|pending| pending.txn_id);
         committing.find(|txn_id| self.open.get(txn_id).is_some_and(wrote_row))
     }
@@ -325,17 +340,21 @@ impl TransactionManager {
         roll_back: bool,
     ) -> SqlResult<()> {
         let Some(txn) = self.open.get_mut(&txn_id) else { return Ok(()) };
-        let Some(at) = txn.savepoints.iter().rposition(|savepoint| savepoint.name == name) else {
+        let Some(position) = txn.savepoints.iter().rposition(|savepoint| savepoint.name == name)
+        else {
             self.fail(txn_id);
-            return Err(SqlError::new(SqlState::InvalidSavepointSpecification, format!("savepoint \"{name}\" does not exist")));
+            return Err(SqlError::new(
+                SqlState::InvalidSavepointSpecification,
+                format!("savepoint \"{name}\" does not exist"),
+            ));
         };
         if !roll_back {
-            txn.savepoints.truncate(at);
+            txn.savepoints.truncate(position);
             return Ok(());
         }
-        txn.savepoints.truncate(at + 1);
+        txn.savepoints.truncate(position + 1);
         txn.failed = false;
-        let Savepoint { write_id, lock_sequence, .. } = txn.savepoints[at];
+        let Savepoint { write_id, lock_sequence, .. } = txn.savepoints[position];
         txn.discard_writes_from(write_id);
         self.locks.release(txn_id, lock_sequence);
         Ok(())
@@ -348,9 +367,9 @@ impl TransactionManager {
         let (write_id, lock_sequence) =
             txn.savepoints.last().map_or((0, 0), |it| (it.write_id, it.lock_sequence));
         txn.discard_writes_from(write_id);
-        let is_over = txn.savepoints.is_empty();
+        let is_unrecoverable = txn.savepoints.is_empty();
         self.locks.release(txn_id, lock_sequence);
-        if is_over {
+        if is_unrecoverable {
             self.ssi.abort(txn_id);
         }
     }
@@ -379,18 +398,17 @@ impl TransactionManager {
         let commit = self.last_commit;
         self.committing.push(PendingCommit { txn_id, commit_seq: commit });
         let gc_watermark = self.gc_watermark();
-        let request = |shard: &usize| (*shard, ShardRequest::Commit(txn_id, commit, gc_watermark));
+        let request = |shard: &usize| {
+            (*shard, ShardRequest::Commit { txn_id, commit_seq: commit, watermark: gc_watermark })
+        };
         shards.iter().map(request).collect()
     }
 
     /// Completes a commit that all participants have acknowledged, and returns its deferred
     /// effects.
-    pub(super) fn finish_commit(
-        &mut self,
-        txn_id: TxnId,
-    ) -> Vec<DeferredEffects> {
-        let at = self.committing.iter().position(|it| it.txn_id == txn_id);
-        let commit = at.map(|at| self.committing.remove(at).commit_seq);
+    pub(super) fn finish_commit(&mut self, txn_id: TxnId) -> Vec<DeferredEffects> {
+        let position = self.committing.iter().position(|it| it.txn_id == txn_id);
+        let commit = position.map(|position| self.committing.remove(position).commit_seq);
         if let Some(commit) = commit {
             let (out_commits, current_snapshot) =
                 (self.ssi.out_conflict_commits(txn_id), self.current_snapshot());
@@ -409,7 +427,7 @@ impl TransactionManager {
         }
         let txn = self.open.remove(&txn_id).unwrap_or_default();
         self.abort(txn_id);
-        let horizon = self.gc_watermark().commit;
+        let horizon = self.gc_watermark().commit_horizon;
         self.recent_writes.retain(|_, (commit, _)| *commit > horizon);
         if let Some(commit) = commit.filter(|commit| *commit > horizon) {
             for WrittenRow { table, row_id, deleted, .. } in txn.written_rows {
@@ -429,9 +447,10 @@ impl TransactionManager {
 
     /// Aborts all transactions except named prepared and decided ones. Later IDs exceed
     /// `min_txn_id`.
-    pub fn crash(&mut self, min_txn_id: TxnId) {
+    pub fn recover_from_crash(&mut self, min_txn_id: TxnId) {
         let decided = |txn_id: &TxnId| self.committing.iter().any(|it| it.txn_id == *txn_id);
-        let aborted = self.open.iter().filter(|(txn_id, it)| it.name.is_none() && !decided(txn_id));
+        let aborted =
+            self.open.iter().filter(|(txn_id, it)| it.prepared_name.is_none() && !decided(txn_id));
         let aborted: Vec<TxnId> = aborted.map(|(txn_id, _)| *txn_id).collect();
         aborted.into_iter().for_each(|txn_id| self.abort(txn_id));
         self.last_txn_id = self.last_txn_id.max(min_txn_id);

@@ -1,9 +1,9 @@
 //! Planning of UPDATE and DELETE: builds the query that finds the target rows and their new values.
 
-use super::dml::{Continuation, column_position, filtered};
+use super::dml::{Continuation, column_position, with_filter};
 use super::job::JobState;
 use super::write::WriteOptions;
-use super::{Gateway, default};
+use super::{Gateway, column_defaults};
 use crate::SqlState;
 use crate::bind::Binder;
 use crate::error::{SqlError, SqlResult};
@@ -29,7 +29,7 @@ fn dedup_target_rows(
 }
 
 impl Gateway {
-    pub(super) fn update(
+    pub(super) fn plan_update(
         &mut self,
         update: &Update,
         explain: Option<ExplainOptions>,
@@ -49,7 +49,7 @@ impl Gateway {
         let options =
             WriteOptions { conflict: update.conflict, returning, ..WriteOptions::default() };
         if let Some(filter) = &update.filter {
-            plan = filtered(plan, binder.bind_predicate(filter, &scope)?);
+            plan = with_filter(plan, binder.bind_predicate(filter, &scope)?);
         }
         let row_id_position = table.columns.len();
         plan = dedup_target_rows(plan, input_columns[row_id_position], update.from.is_empty());
@@ -57,13 +57,16 @@ impl Gateway {
         let mut exprs: Vec<PlanExpr> = columns.iter().map(|id| Expr::Column(*id)).collect();
         let mut positions = Vec::with_capacity(update.assignments.len());
         for (name, expr) in &update.assignments {
-            let at = column_position(&table, name)?;
-            if positions.contains(&at) {
+            let position = column_position(&table, name)?;
+            if positions.contains(&position) {
                 let message = format!("multiple assignments to same column \"{}\"", name.text);
                 return Err(SqlError::at(SqlState::SyntaxError, name.span, message));
             }
-            positions.push(at);
-            exprs.push(binder.bind_scalar(&default::expand_expr(expr, &table, at), &scope)?);
+            positions.push(position);
+            exprs.push(
+                binder
+                    .bind_scalar(&column_defaults::expand_expr(expr, &table, position), &scope)?,
+            );
             columns.push(binder.columns.len() as u32);
             binder.columns.push(ColumnInfo {
                 name: name.text.clone(),
@@ -81,10 +84,10 @@ impl Gateway {
         if let Some(explain) = explain {
             return Ok(JobState::Done(read.explain_output(explain, None)));
         }
-        Ok(JobState::Read(read.into(), Continuation::Update(table, positions, options)))
+        Ok(JobState::Read(read.into(), Continuation::Update { table, positions, options }))
     }
 
-    pub(super) fn delete(
+    pub(super) fn plan_delete(
         &mut self,
         delete: &Delete,
         explain: Option<ExplainOptions>,
@@ -100,7 +103,7 @@ impl Gateway {
         let full_rows = returning.is_some() || tracks_old_rows || table.has_index_tables();
         let options = WriteOptions { returning, full_rows, ..WriteOptions::default() };
         if let Some(filter) = &delete.filter {
-            plan = filtered(plan, binder.bind_predicate(filter, &scope)?);
+            plan = with_filter(plan, binder.bind_predicate(filter, &scope)?);
         }
         let row_id_position = table.columns.len();
         plan = dedup_target_rows(plan, input_columns[row_id_position], delete.from.is_empty());

@@ -62,10 +62,10 @@ pub(super) enum WriteStep {
 #[derive(Clone, Debug)]
 pub(super) struct WriteExecution {
     pub(super) table: Rc<Table>,
-    pub(super) change: RowChanges,
+    pub(super) changes: RowChanges,
     pub(super) options: WriteOptions,
     command: &'static str,
-    pub(super) count: usize,
+    pub(super) affected_rows: usize,
     pub(super) phase: WritePhase,
     /// The result of RETURNING.
     returned: Vec<Row>,
@@ -95,23 +95,27 @@ pub(super) enum WritePhase {
     /// Awaiting uniqueness probes.
     ProbeUnique(Vec<Probe>),
     /// Awaiting the shards' acknowledgements of the writes.
-    Apply(Vec<i64>, Vec<RequestRound>, AsyncIndexDeltas),
+    Apply {
+        row_count_deltas: Vec<i64>,
+        index_rounds: Vec<RequestRound>,
+        async_index_deltas: AsyncIndexDeltas,
+    },
 }
 
 impl WriteExecution {
     pub(super) fn new(
         table: Rc<Table>,
-        change: RowChanges,
+        changes: RowChanges,
         options: WriteOptions,
         command: &'static str,
     ) -> Self {
-        let count = change.inserted.len().max(change.deleted.len());
+        let affected_rows = changes.inserted.len().max(changes.deleted.len());
         Self {
             table,
-            change,
+            changes,
             options,
             command,
-            count,
+            affected_rows,
             phase: WritePhase::Begin,
             returned: Vec::new(),
             foreign_key_actions: Vec::new(),
@@ -123,7 +127,7 @@ impl WriteExecution {
     pub(super) fn reply(&mut self) -> Reply {
         let columns = self.options.returning.as_ref().map_or_else(Vec::new, |it| it.names.clone());
         let rows = core::mem::take(&mut self.returned);
-        let command_tag = format!("{} {}", self.command, self.count);
+        let command_tag = format!("{} {}", self.command, self.affected_rows);
         Reply { columns, rows, command_tag, ..Reply::default() }
     }
 
@@ -135,16 +139,16 @@ impl WriteExecution {
     ) -> SqlResult<WriteStep> {
         match core::mem::replace(&mut self.phase, WritePhase::Begin) {
             WritePhase::Begin => {
-                if self.change.inserted.is_empty() && self.change.deleted.is_empty() {
+                if self.changes.inserted.is_empty() && self.changes.deleted.is_empty() {
                     return Ok(WriteStep::Done);
                 }
                 let RowChanges { deleted, inserted, before_update, deleted_rows, .. } =
-                    &self.change;
-                let is_unknown = deleted.len() > before_update.len().max(deleted_rows.len());
+                    &self.changes;
+                let has_unknown_rows = deleted.len() > before_update.len().max(deleted_rows.len());
                 gateway.track_ssi_writes(
                     &self.table.name,
                     &[inserted, before_update, deleted_rows],
-                    is_unknown,
+                    has_unknown_rows,
                 )?;
                 self.lock_unique_keys(gateway);
                 if let Some(on_conflict) = &self.options.on_conflict {
@@ -160,7 +164,7 @@ impl WriteExecution {
                     return self.begin_apply(gateway);
                 }
                 let unique = self.table.indexes.iter().enumerate().filter(|(_, it)| it.unique);
-                let unique: Vec<usize> = unique.map(|(at, _)| at).collect();
+                let unique: Vec<usize> = unique.map(|(index_position, _)| index_position).collect();
                 let (requests, probes) = self.probe_requests(gateway, &unique);
                 if requests.is_empty() {
                     return self.begin_apply(gateway);
@@ -185,31 +189,40 @@ impl WriteExecution {
                     None => self.advance(gateway, Vec::new()),
                 }
             }
-            WritePhase::EvalOnConflict(_) => {
-                Err(SqlError::new(SqlState::InternalError, "write resumed before ON CONFLICT DO UPDATE was evaluated"))
-            }
+            WritePhase::EvalOnConflict(_) => Err(SqlError::new(
+                SqlState::InternalError,
+                "write resumed before ON CONFLICT DO UPDATE was evaluated",
+            )),
             WritePhase::EvalReturning => Ok(WriteStep::Send(self.write_requests(gateway))),
-            WritePhase::Apply(size_delta, mut rounds, queued) => {
+            WritePhase::Apply {
+                row_count_deltas: row_count_delta,
+                index_rounds: mut rounds,
+                async_index_deltas,
+            } => {
                 for response in responses {
                     if let ShardResponse::Failed(error) = response {
                         return Err(error);
                     }
                 }
                 if let Some(requests) = rounds.pop() {
-                    self.phase = WritePhase::Apply(size_delta, rounds, queued);
+                    self.phase = WritePhase::Apply {
+                        row_count_deltas: row_count_delta,
+                        index_rounds: rounds,
+                        async_index_deltas,
+                    };
                     return Ok(WriteStep::Send(requests));
                 }
                 if let Some(txn) = gateway.current_transaction_mut() {
-                    txn.defer_effects(self.table.name.clone(), size_delta, queued);
+                    txn.defer_effects(self.table.name.clone(), row_count_delta, async_index_deltas);
                     return Ok(WriteStep::Done);
                 }
-                gateway.enqueue_index_deltas(queued);
+                gateway.enqueue_index_deltas(async_index_deltas);
                 let sizes = gateway
-                    .sizes
+                    .row_counts
                     .entry(self.table.name.clone())
-                    .or_insert_with(|| vec![0; size_delta.len()]);
-                for (size, size_delta) in sizes.iter_mut().zip(size_delta) {
-                    *size = size.saturating_add_signed(size_delta);
+                    .or_insert_with(|| vec![0; row_count_delta.len()]);
+                for (size, row_count_delta) in sizes.iter_mut().zip(row_count_delta) {
+                    *size = size.saturating_add_signed(row_count_delta);
                 }
                 Ok(WriteStep::Done)
             }
@@ -223,19 +236,20 @@ impl WriteExecution {
             return Ok(WriteStep::Send(self.write_requests(gateway)));
         };
         self.phase = WritePhase::EvalReturning;
-        let RowChanges { inserted, joined_values, deleted_rows, .. } = &self.change;
-        let rows = match self.command {
+        let RowChanges { inserted, joined_values, deleted_rows, .. } = &self.changes;
+        let projection = match self.command {
             "DELETE" => gateway.plan_projection(&returning, deleted_rows)?,
             _ if joined_values.iter().all(|it| it.is_empty()) => {
                 gateway.plan_projection(&returning, inserted)?
             }
             _ => {
-                let both = inserted.iter().zip(joined_values);
-                let both = both.map(|(one, other)| one.iter().chain(&**other).cloned().collect());
-                gateway.plan_projection(&returning, &both.collect::<Vec<Row>>())?
+                let joined_rows = inserted.iter().zip(joined_values);
+                let joined_rows =
+                    joined_rows.map(|(row, joined)| row.iter().chain(&**joined).cloned().collect());
+                gateway.plan_projection(&returning, &joined_rows.collect::<Vec<Row>>())?
             }
         };
-        Ok(WriteStep::Read(rows.into()))
+        Ok(WriteStep::Read(projection.into()))
     }
 
     /// Accepts the result of a `WriteStep::Read`.
@@ -264,7 +278,12 @@ impl WriteExecution {
         gateway.settings.shards == 1
             || self.is_reference()
             || index.backing_table.is_none()
-                && self.table.sharding.columns.iter().all(|at| index.columns.contains(at))
+                && self
+                    .table
+                    .sharding
+                    .columns
+                    .iter()
+                    .all(|index_position| index.columns.contains(index_position))
     }
 
     /// Whether the shards' local uniqueness checks suffice and cannot disagree.
@@ -277,10 +296,10 @@ impl WriteExecution {
         if gateway.current_txn.is_some() {
             // Concurrent transactions may be modifying conflicting rows, so new keys must be
             // probed.
-            return !self.change.writes_unique_keys;
+            return !self.changes.writes_unique_keys;
         }
-        let inserted = self.change.inserted.iter().map(|row| self.shard(gateway, row));
-        let mut shards = inserted.chain(self.change.deleted.iter().map(|it| it.0));
+        let inserted = self.changes.inserted.iter().map(|row| self.shard(gateway, row));
+        let mut shards = inserted.chain(self.changes.deleted.iter().map(|it| it.0));
         let first = shards.next();
         let is_single_shard = self.is_reference() || shards.all(|it| Some(it) == first);
         unique.peek().is_none() || is_single_shard && unique.all(|it| self.is_local(gateway, it))
@@ -294,21 +313,21 @@ impl WriteExecution {
         indexes: &[usize],
     ) -> (Vec<(usize, ShardRequest)>, Vec<Probe>) {
         let (mut requests, mut probes) = (Vec::new(), Vec::new());
-        for at in indexes.iter().copied() {
-            let index = &self.table.indexes[at];
+        for index_position in indexes.iter().copied() {
+            let index = &self.table.indexes[index_position];
             // A global index entry proves a conflict, but updating or replacing needs the base row.
             let needs_rows = self.options.conflict == ConflictResolution::Replace
                 || self.options.on_conflict.as_ref().is_some_and(|it| it.is_do_update());
-            let entries = index.backing_table.as_ref().filter(|_| !needs_rows);
+            let index_table = index.backing_table.as_ref().filter(|_| !needs_rows);
             let mut keys_by_shard: Vec<Vec<Row>> = vec![Vec::new(); gateway.settings.shards];
-            for row in &self.change.inserted {
+            for row in &self.changes.inserted {
                 let key: Row = index.key(row).into();
                 // NULL keys never conflict.
                 if key.iter().any(Value::is_null) {
                     continue;
                 }
-                if let Some(entries) = entries {
-                    keys_by_shard[gateway.shard_of(entries, row)].push(key);
+                if let Some(index_table) = index_table {
+                    keys_by_shard[gateway.shard_of(index_table, row)].push(key);
                 } else if self.is_local(gateway, index) {
                     keys_by_shard[self.shard(gateway, row)].push(key);
                 } else {
@@ -318,9 +337,13 @@ impl WriteExecution {
             for (shard, keys) in
                 keys_by_shard.into_iter().enumerate().filter(|(_, it)| !it.is_empty())
             {
-                probes.push(Probe { shard, index: at });
-                let (table, at) = entries.map_or((&self.table, at), |it| (it, 0));
-                requests.push((shard, ShardRequest::Probe(table.name.clone(), at, keys)));
+                probes.push(Probe { shard, index: index_position });
+                let (table, index_position) =
+                    index_table.map_or((&self.table, index_position), |it| (it, 0));
+                requests.push((
+                    shard,
+                    ShardRequest::Probe { table: table.name.clone(), index: index_position, keys },
+                ));
             }
         }
         (requests, probes)
@@ -334,57 +357,64 @@ impl WriteExecution {
         responses: Vec<ShardResponse>,
     ) -> SqlResult<()> {
         let table = Rc::clone(&self.table);
-        let last = table.columns.len();
+        let row_id_position = table.columns.len();
         // For each index, the keys of existing rows that this statement does not delete.
-        let mut taken: Vec<KeyInterner> =
+        let mut existing_keys: Vec<KeyInterner> =
             table.indexes.iter().map(|_| KeyInterner::default()).collect();
         let mut deleted_ids = KeyInterner::default();
-        for (_, row_id) in &self.change.deleted {
+        for (_, row_id) in &self.changes.deleted {
             deleted_ids.intern(&[Value::Integer(*row_id)]);
         }
-        for (Probe { shard, index: at }, response) in probes.iter().zip(responses) {
+        for (Probe { shard, index: index_position }, response) in probes.iter().zip(responses) {
             let rows = match response {
                 ShardResponse::Rows(rows) => rows,
                 ShardResponse::Failed(error) => return Err(error),
                 ShardResponse::Done | ShardResponse::Groups(_) => {
-                    return Err(SqlError::new(SqlState::InternalError, "unexpected shard response to an index probe"));
+                    return Err(SqlError::new(
+                        SqlState::InternalError,
+                        "unexpected shard response to an index probe",
+                    ));
                 }
             };
             for row in rows {
-                let row_id = &row[last..=last];
+                let row_id = &row[row_id_position..=row_id_position];
                 if deleted_ids.find(row_id).is_some() {
                     continue;
                 }
                 if self.options.conflict == ConflictResolution::Replace {
                     deleted_ids.intern(row_id);
-                    if let Value::Integer(row_id) = row[last] {
-                        self.change.deleted.push((*shard, row_id));
-                        self.change.replaced.push(row);
+                    if let Value::Integer(row_id) = row[row_id_position] {
+                        self.changes.deleted.push((*shard, row_id));
+                        self.changes.replaced.push(row);
                     }
                 } else {
-                    taken[*at].intern(&table.indexes[*at].key(&row));
+                    existing_keys[*index_position]
+                        .intern(&table.indexes[*index_position].key(&row));
                 }
             }
         }
-        let mut inserted: Vec<Option<Row>> = Vec::with_capacity(self.change.inserted.len());
+        let mut inserted: Vec<Option<Row>> = Vec::with_capacity(self.changes.inserted.len());
         // For each index, the new rows' keys and the position in `inserted` of each key's row.
         let mut new_keys: Vec<(KeyInterner, Vec<usize>)> =
             table.indexes.iter().map(|_| Default::default()).collect();
-        'rows: for row in core::mem::take(&mut self.change.inserted) {
+        'rows: for row in core::mem::take(&mut self.changes.inserted) {
             let unique = || table.indexes.iter().enumerate().filter(|(_, it)| it.unique);
             let keys: Vec<(usize, Vec<Value>)> = unique()
-                .map(|(at, index)| (at, index.key(&row)))
+                .map(|(index_position, index)| (index_position, index.key(&row)))
                 .filter(|(_, key)| !key.iter().any(Value::is_null))
                 .collect();
-            for (at, key) in &keys {
-                let earlier = new_keys[*at].0.find(key).map(|key_id| new_keys[*at].1[key_id]);
+            for (index_position, key) in &keys {
+                let earlier = new_keys[*index_position]
+                    .0
+                    .find(key)
+                    .map(|key_id| new_keys[*index_position].1[key_id]);
                 let earlier = earlier.filter(|it| inserted[*it].is_some());
-                if taken[*at].find(key).is_none() && earlier.is_none() {
+                if existing_keys[*index_position].find(key).is_none() && earlier.is_none() {
                     continue;
                 }
                 match self.options.conflict {
                     ConflictResolution::Fail => {
-                        return Err(table.unique_violation(&table.indexes[*at], key));
+                        return Err(table.unique_violation(&table.indexes[*index_position], key));
                     }
                     ConflictResolution::Ignore => continue 'rows,
                     ConflictResolution::Replace => {
@@ -394,8 +424,8 @@ impl WriteExecution {
                     }
                 }
             }
-            for (at, key) in &keys {
-                let (seen, positions) = &mut new_keys[*at];
+            for (index_position, key) in &keys {
+                let (seen, positions) = &mut new_keys[*index_position];
                 let (key_id, is_new) = seen.intern(key);
                 if is_new {
                     positions.push(inserted.len());
@@ -405,9 +435,9 @@ impl WriteExecution {
             }
             inserted.push(Some(row));
         }
-        self.change.inserted = inserted.into_iter().flatten().collect();
+        self.changes.inserted = inserted.into_iter().flatten().collect();
         if self.command == "INSERT" {
-            self.count = self.change.inserted.len();
+            self.affected_rows = self.changes.inserted.len();
         }
         Ok(())
     }
@@ -417,25 +447,25 @@ impl WriteExecution {
         if gateway.current_txn.is_some() && gateway.catalog.has_foreign_key_links(&self.table.name)
         {
             self.foreign_key_actions =
-                gateway.foreign_key_actions(&self.table, &self.change, self.command);
+                gateway.foreign_key_actions(&self.table, &self.changes, self.command);
         }
         if let Some(txn) = gateway.current_transaction_mut() {
-            let deleted = self.change.deleted.iter().map(|(_, row_id)| (*row_id, true));
-            let inserted = self.change.inserted.iter().filter_map(|row| row.last());
+            let deleted = self.changes.deleted.iter().map(|(_, row_id)| (*row_id, true));
+            let inserted = self.changes.inserted.iter().filter_map(|row| row.last());
             let inserted = inserted.map(|it| (super::dml::as_row_id(it), false));
             txn.record_written_rows(&self.table.name, deleted.chain(inserted));
         }
         let mut per_shard = vec![ShardWrite::default(); shards];
-        let change = core::mem::take(&mut self.change);
+        let change = core::mem::take(&mut self.changes);
         gateway.statistics.entry(self.table.name.clone()).or_default().observe(&change.inserted);
-        let (mut rounds, mut queued) = (Vec::new(), Vec::new());
+        let (mut rounds, mut async_index_deltas) = (Vec::new(), Vec::new());
         for index in &self.table.indexes {
-            let Some(entries) = &index.backing_table else { continue };
+            let Some(index_table) = &index.backing_table else { continue };
             let delta = index_delta(&self.table, index, &change);
             if index.scope == IndexScope::Async {
-                queued.push((index.name.clone(), delta));
+                async_index_deltas.push((index.name.clone(), delta));
             } else {
-                rounds.push(gateway.index_write_round(entries, &delta));
+                rounds.push(gateway.index_write_round(index_table, &delta));
             }
         }
         rounds.retain(|it| !it.is_empty());
@@ -450,11 +480,15 @@ impl WriteExecution {
                 per_shard[self.shard(gateway, &row)].inserted.push(row);
             }
         }
-        let size_delta = per_shard
+        let row_count_delta = per_shard
             .iter()
             .map(|ShardWrite { deleted, inserted }| inserted.len() as i64 - deleted.len() as i64)
             .collect();
-        self.phase = WritePhase::Apply(size_delta, rounds, queued);
+        self.phase = WritePhase::Apply {
+            row_count_deltas: row_count_delta,
+            index_rounds: rounds,
+            async_index_deltas,
+        };
         write_round(&self.table, per_shard)
     }
 }

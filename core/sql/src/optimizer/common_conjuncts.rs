@@ -14,9 +14,10 @@ fn conjuncts(branch: &PlanExpr) -> &[PlanExpr] {
 
 /// Only infallible terms may be evaluated ahead of the terms that guard them.
 fn is_infallible(term: &PlanExpr) -> bool {
-    let mut is_infallible = matches!(term, Expr::Compare(..) | Expr::In(..) | Expr::Between(..));
-    term.for_each_child(&mut |it| {
-        is_infallible &= matches!(it, Expr::Column(_) | Expr::Literal(_));
+    let mut is_infallible =
+        matches!(term, Expr::Compare(..) | Expr::In { .. } | Expr::Between { .. });
+    term.for_each_child(&mut |child| {
+        is_infallible &= matches!(child, Expr::Column(_) | Expr::Literal(_));
     });
     is_infallible
 }

@@ -15,15 +15,15 @@ pub fn fold_constants(expr: PlanExpr, dialect: Dialect) -> PlanExpr {
     }
     let mut is_constant = true;
     // An arithmetic chain is folded together with the `Coerce` that checks its integer range.
-    let chain = if let Expr::Coerce(chain, _) = &expr { chain } else { &expr };
-    chain.for_each_child(&mut |part| is_constant &= part.literal().is_some());
+    let unwrapped = if let Expr::Coerce(unwrapped, _) = &expr { unwrapped } else { &expr };
+    unwrapped.for_each_child(&mut |child| is_constant &= child.literal().is_some());
     if !is_constant {
         return expr;
     }
     match compile_scalar(&expr, &[]).and_then(|compiled| evaluate_constant(&compiled, dialect)) {
         // Keep the cast: the literal would have a different integer type.
         Ok(Value::Integer(number))
-            if matches!(expr, Expr::Cast(_, kind) if kind.is_integer() && kind != Type::of_integer_literal(number))
+            if matches!(expr, Expr::Cast(_, data_type) if data_type.is_integer() && data_type != Type::of_integer_literal(number))
                 && !dialect.is_sqlite() =>
         {
             expr
@@ -31,7 +31,7 @@ pub fn fold_constants(expr: PlanExpr, dialect: Dialect) -> PlanExpr {
         // Keep the expression: a NULL literal is untyped.
         Ok(Value::Null)
             if !dialect.is_sqlite()
-                && matches!(expr, Expr::Cast(..) | Expr::Call(..) | Expr::Case(..)) =>
+                && matches!(expr, Expr::Cast(..) | Expr::Call(..) | Expr::Case { .. }) =>
         {
             expr
         }
@@ -46,7 +46,12 @@ pub fn compile_scalar(expr: &PlanExpr, columns: &[ColumnId]) -> SqlResult<Physic
     impl ExprRewriter<ColumnId, Box<LogicalPlan>, ColumnSlot, SubPlan> for ScalarCompiler<'_> {
         fn column(&mut self, column: &ColumnId) -> SqlResult<PhysicalExpr> {
             let pos = self.0.iter().position(|it| it == column);
-            let pos = pos.ok_or_else(|| SqlError::new(SqlState::InvalidColumnReference, "cannot use column reference in this context"))?;
+            let pos = pos.ok_or_else(|| {
+                SqlError::new(
+                    SqlState::InvalidColumnReference,
+                    "cannot use column reference in this context",
+                )
+            })?;
             Ok(Expr::Column(ColumnSlot::Local(pos)))
         }
         fn query(&mut self, _: &Box<LogicalPlan>) -> SqlResult<SubPlan> {

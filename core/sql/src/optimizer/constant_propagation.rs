@@ -7,7 +7,7 @@ use crate::value::Value;
 use alloc::vec::Vec;
 
 pub(super) fn propagate_constants(conditions: &mut Vec<PlanExpr>) {
-    let (mut equalities, mut bound) = (Vec::new(), ColumnSet::default());
+    let (mut equalities, mut constant_columns) = (Vec::new(), ColumnSet::default());
     let mut worklist: Vec<(ColumnId, Value)> = Vec::new();
     for condition in conditions.iter() {
         let Expr::Compare(Comparison::Equal, operands) = condition else { continue };
@@ -20,7 +20,7 @@ pub(super) fn propagate_constants(conditions: &mut Vec<PlanExpr>) {
             (Expr::Column(id), Expr::Literal(value)) | (Expr::Literal(value), Expr::Column(id))
                 if !matches!(value, Value::Real(_) | Value::Numeric(_)) =>
             {
-                bound.insert(*id);
+                constant_columns.insert(*id);
                 worklist.push((*id, value.clone()));
             }
             _ => {}
@@ -28,8 +28,8 @@ pub(super) fn propagate_constants(conditions: &mut Vec<PlanExpr>) {
     }
     while let Some((id, value)) = worklist.pop() {
         for (left, right) in &equalities {
-            if *left == id && !bound.contains(*right) {
-                bound.insert(*right);
+            if *left == id && !constant_columns.contains(*right) {
+                constant_columns.insert(*right);
                 worklist.push((*right, value.clone()));
                 let operands = (Expr::Column(*right), Expr::Literal(value.clone()));
                 conditions.push(Expr::Compare(Comparison::Equal, operands.into()));

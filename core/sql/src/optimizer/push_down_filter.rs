@@ -27,21 +27,23 @@ pub fn push_down_filters(plan: LogicalPlan, mut conditions: Vec<PlanExpr>) -> Lo
         }
         LogicalOp::OuterJoin(outer) => push_into_outer_join(*outer, conditions),
         LogicalOp::Project(input, exprs) => {
-            let pairs = columns.iter().copied().zip(exprs.iter());
-            let (pushed, retained) = substitute_columns(conditions, &pairs.collect::<Vec<_>>());
+            let substitutions = columns.iter().copied().zip(exprs.iter());
+            let (pushed, retained) =
+                substitute_columns(conditions, &substitutions.collect::<Vec<_>>());
             (LogicalOp::Project(push_down_filters(*input, pushed).into(), exprs), retained)
         }
-        LogicalOp::Aggregate(group) => {
-            let Aggregation { input, keys, calls } = *group;
+        LogicalOp::Aggregate(aggregation) => {
+            let Aggregation { input, keys, calls } = *aggregation;
             // Only predicates on grouping keys commute with aggregation.
-            let is_key = |condition: &PlanExpr| {
+            let references_only_keys = |condition: &PlanExpr| {
                 let referenced = ColumnSet::from_expr(condition);
                 !keys.is_empty() && !referenced.contains_any(&columns[keys.len()..])
             };
-            let (of_keys, mut retained): (Vec<_>, Vec<_>) =
-                conditions.into_iter().partition(is_key);
-            let pairs = columns.iter().copied().zip(keys.iter());
-            let (pushed, mut rest) = substitute_columns(of_keys, &pairs.collect::<Vec<_>>());
+            let (key_predicates, mut retained): (Vec<_>, Vec<_>) =
+                conditions.into_iter().partition(references_only_keys);
+            let substitutions = columns.iter().copied().zip(keys.iter());
+            let (pushed, mut rest) =
+                substitute_columns(key_predicates, &substitutions.collect::<Vec<_>>());
             retained.append(&mut rest);
             (
                 LogicalOp::Aggregate(
@@ -56,8 +58,8 @@ pub fn push_down_filters(plan: LogicalPlan, mut conditions: Vec<PlanExpr>) -> Lo
         LogicalOp::Distinct(input) => {
             (LogicalOp::Distinct(push_down_filters(*input, conditions).into()), Vec::new())
         }
-        LogicalOp::Limit(input, skip, count) => (
-            LogicalOp::Limit(push_down_filters(*input, Vec::new()).into(), skip, count),
+        LogicalOp::Limit { input, offset, count } => (
+            LogicalOp::Limit { input: push_down_filters(*input, Vec::new()).into(), offset, count },
             conditions,
         ),
         LogicalOp::DistinctOn(input, keys) => {
@@ -73,20 +75,28 @@ pub fn push_down_filters(plan: LogicalPlan, mut conditions: Vec<PlanExpr>) -> Lo
             let (pushed, retained): (Vec<_>, Vec<_>) =
                 conditions.into_iter().partition(is_pushable);
             let inputs = inputs.into_iter().map(|input| {
-                let predicates: Vec<PlanExpr> =
+                let input_columns: Vec<PlanExpr> =
                     input.columns.iter().map(|id| Expr::Column(*id)).collect();
-                let pairs = columns.iter().copied().zip(predicates.iter());
-                let (pushed, _) = substitute_columns(pushed.clone(), &pairs.collect::<Vec<_>>());
+                let substitutions = columns.iter().copied().zip(input_columns.iter());
+                let (pushed, _) =
+                    substitute_columns(pushed.clone(), &substitutions.collect::<Vec<_>>());
                 push_down_filters(input, pushed)
             });
             (LogicalOp::Set(operator, inputs.collect()), retained)
         }
         // Filtering one iteration would also drop the rows derived from it.
         LogicalOp::Recursive(recursive) => {
-            let (base, next) = (recursive.base, recursive.next);
-            let (base, next) =
-                (push_down_filters(base, Vec::new()), push_down_filters(next, Vec::new()));
-            (LogicalOp::Recursive(RecursiveCte { base, next, ..*recursive }.into()), conditions)
+            let (base_term, recursive_term) = (recursive.base_term, recursive.recursive_term);
+            let (base_term, recursive_term) = (
+                push_down_filters(base_term, Vec::new()),
+                push_down_filters(recursive_term, Vec::new()),
+            );
+            (
+                LogicalOp::Recursive(
+                    RecursiveCte { base_term, recursive_term, ..*recursive }.into(),
+                ),
+                conditions,
+            )
         }
         operation @ (LogicalOp::Scan(_)
         | LogicalOp::Values(_)
@@ -105,14 +115,14 @@ pub fn push_down_filters(plan: LogicalPlan, mut conditions: Vec<PlanExpr>) -> Lo
 
 pub fn has_subquery(expr: &PlanExpr) -> bool {
     let mut found = expr.subquery().is_some();
-    expr.for_each_child(&mut |part| found = found || has_subquery(part));
+    expr.for_each_child(&mut |child| found = found || has_subquery(child));
     found
 }
 
 fn is_correlated_with(expr: &PlanExpr, source: &LogicalPlan) -> bool {
     let mut found =
         expr.subquery().is_some_and(|it| ColumnSet::from_plan(it).contains_any(&source.columns));
-    expr.for_each_child(&mut |part| found = found || is_correlated_with(part, source));
+    expr.for_each_child(&mut |child| found = found || is_correlated_with(child, source));
     found
 }
 
@@ -203,8 +213,10 @@ fn rejects_nulls(condition: &PlanExpr, columns: &ColumnSet) -> bool {
     fn is_null(expr: &PlanExpr, columns: &ColumnSet) -> bool {
         match expr {
             Expr::Column(id) => columns.contains(*id),
-            Expr::Negate(operand) | Expr::Cast(operand, _) | Expr::Coerce(operand, _) => is_null(operand, columns),
-            Expr::Chain(first, rest) => {
+            Expr::Negate(operand) | Expr::Cast(operand, _) | Expr::Coerce(operand, _) => {
+                is_null(operand, columns)
+            }
+            Expr::Chain { first, rest } => {
                 is_null(first, columns) || rest.iter().any(|(_, it)| is_null(it, columns))
             }
             _ => false,
@@ -214,12 +226,12 @@ fn rejects_nulls(condition: &PlanExpr, columns: &ColumnSet) -> bool {
         Expr::Compare(_, operands) => {
             is_null(&operands.0, columns) || is_null(&operands.1, columns)
         }
-        Expr::Between(operands, false) => is_null(&operands.0, columns),
-        Expr::In(operand, list, _) => !list.is_empty() && is_null(operand, columns),
-        Expr::IsNull(operand, true) => is_null(operand, columns),
+        Expr::Between { operands, negated: false } => is_null(&operands.0, columns),
+        Expr::In { operand, list, .. } => !list.is_empty() && is_null(operand, columns),
+        Expr::IsNull { operand, negated: true } => is_null(operand, columns),
         Expr::Like(operands, _) => is_null(&operands.0, columns),
-        Expr::And(parts) => parts.iter().any(|it| rejects_nulls(it, columns)),
-        Expr::Or(parts) => parts.iter().all(|it| rejects_nulls(it, columns)),
+        Expr::And(terms) => terms.iter().any(|it| rejects_nulls(it, columns)),
+        Expr::Or(terms) => terms.iter().all(|it| rejects_nulls(it, columns)),
         _ => false,
     }
 }
@@ -230,8 +242,8 @@ impl ExprRewriter<ColumnId, Box<LogicalPlan>, ColumnId, Box<LogicalPlan>>
     for ColumnSubstitution<'_>
 {
     fn column(&mut self, column: &ColumnId) -> SqlResult<PlanExpr> {
-        let definitions = self.0.iter().find(|(id, _)| id == column);
-        Ok(definitions.map_or(Expr::Column(*column), |(_, expr)| (*expr).clone()))
+        let definition = self.0.iter().find(|(id, _)| id == column);
+        Ok(definition.map_or(Expr::Column(*column), |(_, expr)| (*expr).clone()))
     }
 
     fn query(&mut self, query: &Box<LogicalPlan>) -> SqlResult<Box<LogicalPlan>> {
@@ -240,31 +252,33 @@ impl ExprRewriter<ColumnId, Box<LogicalPlan>, ColumnId, Box<LogicalPlan>>
 }
 
 fn node_count(expr: &PlanExpr) -> usize {
-    let mut all = 1;
-    expr.for_each_child(&mut |part| all += node_count(part));
-    all
+    let mut count = 1;
+    expr.for_each_child(&mut |child| count += node_count(child));
+    count
 }
 
 /// Inlines column definitions. Returns the pushable and the retained predicates.
 fn substitute_columns(
     conditions: Vec<PlanExpr>,
-    pairs: &[(ColumnId, &PlanExpr)],
+    substitutions: &[(ColumnId, &PlanExpr)],
 ) -> (Vec<PlanExpr>, Vec<PlanExpr>) {
     let (mut pushed, mut retained) = (Vec::new(), Vec::new());
     for condition in conditions {
         let referenced = ColumnSet::from_expr(&condition);
-        let mut definitions = pairs.iter().filter(|(id, _)| referenced.contains(*id));
-        let changes = definitions.clone().any(|(id, expr)| **expr != Expr::Column(*id));
+        let mut definitions = substitutions.iter().filter(|(id, _)| referenced.contains(*id));
+        let needs_rewrite = definitions.clone().any(|(id, expr)| **expr != Expr::Column(*id));
         // Never duplicate a subquery.
         let is_expensive = definitions.any(|(_, expr)| has_subquery(expr));
-        if !changes {
+        if !needs_rewrite {
             pushed.push(condition);
         } else if is_expensive || has_subquery(&condition) {
             retained.push(condition);
         } else {
-            match condition.rewrite(&mut ColumnSubstitution(pairs)) {
+            match condition.rewrite(&mut ColumnSubstitution(substitutions)) {
                 // Nested projections could grow the predicate exponentially.
-                Ok(rewritten) if node_count(&rewritten) <= node_count(&condition) + MAX_INLINING_GROWTH => {
+                Ok(rewritten)
+                    if node_count(&rewritten) <= node_count(&condition) + MAX_INLINING_GROWTH =>
+                {
                     pushed.push(rewritten);
                 }
                 _ => retained.push(condition),

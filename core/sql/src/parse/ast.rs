@@ -29,7 +29,10 @@ pub struct Expr {
 #[derive(Clone, Debug, PartialEq)]
 pub enum ExprKind {
     Literal(Value),
-    Column(Option<Ident>, Ident),
+    Column {
+        table: Option<Ident>,
+        name: Ident,
+    },
     /// Left-associative operators of equal precedence.
     Chain(Box<Expr>, Vec<(BinaryOp, Expr)>),
     And(Vec<Expr>),
@@ -38,19 +41,44 @@ pub enum ExprKind {
     Negate(Box<Expr>),
     BitNot(Box<Expr>),
     /// `IS [NOT] NULL`.
-    IsNull(Box<Expr>, bool),
+    IsNull {
+        operand: Box<Expr>,
+        negated: bool,
+    },
     /// `IS [NOT] TRUE` or `IS [NOT] FALSE`.
-    IsTruth(Box<Expr>, bool, bool),
+    IsTruth {
+        operand: Box<Expr>,
+        truth: bool,
+        negated: bool,
+    },
     /// `IS [NOT] DISTINCT FROM`.
-    IsDistinct(Box<(Expr, Expr)>, bool),
+    IsDistinct {
+        operands: Box<(Expr, Expr)>,
+        negated: bool,
+    },
     /// `operands` are the tested value, the lower bound and the upper bound.
-    Between(Box<(Expr, Expr, Expr)>, bool),
-    InList(Box<Expr>, Vec<Expr>, bool),
-    InSubquery(Box<Expr>, Box<Query>, bool),
+    Between {
+        operands: Box<(Expr, Expr, Expr)>,
+        negated: bool,
+    },
+    InList {
+        operand: Box<Expr>,
+        list: Vec<Expr>,
+        negated: bool,
+    },
+    InSubquery {
+        operand: Box<Expr>,
+        query: Box<Query>,
+        negated: bool,
+    },
     /// `[NOT]` LIKE: text, pattern, escape.
     Like(Box<(Expr, Expr, Option<Expr>)>, LikeOptions),
     /// `arms` are the (WHEN, THEN) pairs.
-    Case(Option<Box<Expr>>, Vec<(Expr, Expr)>, Option<Box<Expr>>),
+    Case {
+        operand: Option<Box<Expr>>,
+        arms: Vec<(Expr, Expr)>,
+        else_result: Option<Box<Expr>>,
+    },
     Cast(Box<Expr>, Type),
     Call(Box<FunctionCall>),
     /// A scalar subquery.

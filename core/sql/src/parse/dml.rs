@@ -99,9 +99,14 @@ impl Parser<'_> {
             return Err(self.unexpected("NOTHING or UPDATE"));
         }
         let Some(target) = target else {
-            let message = "ON CONFLICT DO UPDATE requires inference specification or constraint name";
-            return Err(SqlError::at(SqlState::SyntaxError, start.through(self.prev_span()), message)
-                .hint("for example, ON CONFLICT (id) DO UPDATE"));
+            let message =
+                "ON CONFLICT DO UPDATE requires inference specification or constraint name";
+            return Err(SqlError::at(
+                SqlState::SyntaxError,
+                start.through(self.prev_span()),
+                message,
+            )
+            .hint("for example, ON CONFLICT (id) DO UPDATE"));
         };
         self.expect_keyword("set")?;
         let assignments = self.parse_assignments()?;
@@ -131,14 +136,22 @@ impl Parser<'_> {
             parser.eat_keyword("row");
             let start = parser.peek().span;
             if parser.at_query() {
-                return Err(SqlError::at(SqlState::FeatureNotSupported, start, "multiple-column assignment from a subquery is not supported"));
+                return Err(SqlError::at(
+                    SqlState::FeatureNotSupported,
+                    start,
+                    "multiple-column assignment from a subquery is not supported",
+                ));
             }
             parser.expect_symbol("(")?;
             let values = parser.parse_comma_separated(Self::parse_expr_or_default)?;
             parser.expect_symbol(")")?;
             if columns.len() != values.len() {
                 let message = "number of columns does not match number of values";
-                return Err(SqlError::at(SqlState::SyntaxError, start.through(parser.prev_span()), message));
+                return Err(SqlError::at(
+                    SqlState::SyntaxError,
+                    start.through(parser.prev_span()),
+                    message,
+                ));
             }
             Ok(columns.into_iter().zip(values).collect::<Vec<_>>())
         })?;

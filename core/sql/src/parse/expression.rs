@@ -46,9 +46,25 @@ struct Precedences {
     concat: u8,
 }
 
-const POSTGRES_PRECEDENCES: Precedences = Precedences { equality: 5, in_like_between: 6, ordering: 5, bitwise: 7, additive: 8, multiplicative: 9, concat: 7 };
+const POSTGRES_PRECEDENCES: Precedences = Precedences {
+    equality: 5,
+    in_like_between: 6,
+    ordering: 5,
+    bitwise: 7,
+    additive: 8,
+    multiplicative: 9,
+    concat: 7,
+};
 
-const SQLITE_PRECEDENCES: Precedences = Precedences { equality: 4, in_like_between: 4, ordering: 5, bitwise: 6, additive: 7, multiplicative: 8, concat: 9 };
+const SQLITE_PRECEDENCES: Precedences = Precedences {
+    equality: 4,
+    in_like_between: 4,
+    ordering: 5,
+    bitwise: 6,
+    additive: 7,
+    multiplicative: 8,
+    concat: 9,
+};
 
 impl Parser<'_> {
     pub(super) fn parse_expr(&mut self) -> SqlResult<Expr> {
@@ -151,20 +167,24 @@ impl Parser<'_> {
         }
         let negated = self.at_keyword("not");
         let word = self.nth_word(usize::from(negated));
-        let is = |keyword: &str| word.eq_ignore_ascii_case(keyword);
+        let is_keyword = |keyword: &str| word.eq_ignore_ascii_case(keyword);
         // Dispatching on the length first avoids most string comparisons.
         let (operator, precedence) = match word.len() {
-            2 if is("or") => (Operator::Or, OR_PRECEDENCE),
-            2 if is("is") => (Operator::Is, IS_PRECEDENCE),
-            2 if is("in") => (Operator::In, precedences.in_like_between),
-            3 if is("and") => (Operator::And, AND_PRECEDENCE),
-            4 if is("like") => (Operator::Like { case_insensitive: is_sqlite }, precedences.in_like_between),
-            4 if is("null") && negated => (Operator::NotNull, IS_PRECEDENCE),
-            5 if is("ilike") => (Operator::Like { case_insensitive: true }, precedences.in_like_between),
-            6 if is("isnull") => (Operator::IsNull, IS_PRECEDENCE),
-            7 if is("between") => (Operator::Between, precedences.in_like_between),
-            7 if is("notnull") => (Operator::NotNull, IS_PRECEDENCE),
-            7 if is("collate") => (Operator::Collate, POSTFIX_PRECEDENCE),
+            2 if is_keyword("or") => (Operator::Or, OR_PRECEDENCE),
+            2 if is_keyword("is") => (Operator::Is, IS_PRECEDENCE),
+            2 if is_keyword("in") => (Operator::In, precedences.in_like_between),
+            3 if is_keyword("and") => (Operator::And, AND_PRECEDENCE),
+            4 if is_keyword("like") => {
+                (Operator::Like { case_insensitive: is_sqlite }, precedences.in_like_between)
+            }
+            4 if is_keyword("null") && negated => (Operator::NotNull, IS_PRECEDENCE),
+            5 if is_keyword("ilike") => {
+                (Operator::Like { case_insensitive: true }, precedences.in_like_between)
+            }
+            6 if is_keyword("isnull") => (Operator::IsNull, IS_PRECEDENCE),
+            7 if is_keyword("between") => (Operator::Between, precedences.in_like_between),
+            7 if is_keyword("notnull") => (Operator::NotNull, IS_PRECEDENCE),
+            7 if is_keyword("collate") => (Operator::Collate, POSTFIX_PRECEDENCE),
             _ => return None,
         };
         let may_be_negated = matches!(
@@ -195,8 +215,16 @@ impl Parser<'_> {
                 self.extend_chain(left, operator, right, is_chain)
             }
             Operator::Is => self.parse_is(left),
-            Operator::IsNull => self.make_expr(ExprKind::IsNull(left.into(), false), start, height),
-            Operator::NotNull => self.make_expr(ExprKind::IsNull(left.into(), true), start, height),
+            Operator::IsNull => self.make_expr(
+                ExprKind::IsNull { operand: left.into(), negated: false },
+                start,
+                height,
+            ),
+            Operator::NotNull => self.make_expr(
+                ExprKind::IsNull { operand: left.into(), negated: true },
+                start,
+                height,
+            ),
             Operator::In => self.parse_in(left, negated),
             Operator::Between => {
                 let low = self.parse_subexpr(precedence + 1)?;
@@ -204,7 +232,7 @@ impl Parser<'_> {
                 let high = self.parse_subexpr(precedence + 1)?;
                 let height = height.max(low.height).max(high.height);
                 let operands = Box::new((left, low, high));
-                self.make_expr(ExprKind::Between(operands, negated), start, height)
+                self.make_expr(ExprKind::Between { operands, negated }, start, height)
             }
             Operator::Like { case_insensitive } => {
                 let pattern = self.parse_subexpr(precedence + 1)?;
@@ -229,11 +257,15 @@ impl Parser<'_> {
             Operator::Collate => {
                 // Only bytewise collations are supported.
                 let name = self.parse_ident("a collation")?;
-                if matches!(name.text.to_ascii_lowercase().as_str(), "binary" | "c" | "posix" | "ucs_basic") {
+                if matches!(
+                    name.text.to_ascii_lowercase().as_str(),
+                    "binary" | "c" | "posix" | "ucs_basic"
+                ) {
                     return Ok(left);
                 }
                 let message = alloc::format!("collation \"{}\" does not exist", name.text);
-                Err(SqlError::at(SqlState::UndefinedObject, name.span, message).hint("only bytewise collations, such as \"C\", are supported"))
+                Err(SqlError::at(SqlState::UndefinedObject, name.span, message)
+                    .hint("only bytewise collations, such as \"C\", are supported"))
             }
         }
     }
@@ -252,20 +284,24 @@ impl Parser<'_> {
         left: Expr,
         comparison: Comparison,
     ) -> SqlResult<Expr> {
-        let (start, height, word) = (left.span, left.height, self.peek().span);
+        let (start, height, quantifier_span) = (left.span, left.height, self.peek().span);
         let negated = match (comparison, self.at_keyword("all")) {
             (Comparison::Equal, false) => false,
             (Comparison::NotEqual, true) => true,
             _ => {
-                return Err(SqlError::at(SqlState::FeatureNotSupported, word, "quantified comparisons other than = ANY and <> ALL are not supported")
-                    .hint("compare with min() or max() of the subquery instead"));
+                return Err(SqlError::at(
+                    SqlState::FeatureNotSupported,
+                    quantifier_span,
+                    "quantified comparisons other than = ANY and <> ALL are not supported",
+                )
+                .hint("compare with min() or max() of the subquery instead"));
             }
         };
         self.pos += 2;
         let (query, child_height) = self.parse_subquery()?;
         self.expect_symbol(")")?;
         self.make_expr(
-            ExprKind::InSubquery(left.into(), query, negated),
+            ExprKind::InSubquery { operand: left.into(), query, negated },
             start,
             height.max(child_height),
         )
@@ -312,12 +348,20 @@ impl Parser<'_> {
         let (start, height) = (left.span, left.height);
         let negated = self.eat_keyword("not");
         if self.eat_keyword("null") {
-            return self.make_expr(ExprKind::IsNull(left.into(), negated), start, height);
+            return self.make_expr(
+                ExprKind::IsNull { operand: left.into(), negated },
+                start,
+                height,
+            );
         }
         if self.at_keyword("true") || self.at_keyword("false") {
             let truth = self.at_keyword("true");
             self.pos += 1;
-            return self.make_expr(ExprKind::IsTruth(left.into(), truth, negated), start, height);
+            return self.make_expr(
+                ExprKind::IsTruth { operand: left.into(), truth, negated },
+                start,
+                height,
+            );
         }
         let is_distinct = self.eat_keyword("distinct");
         if is_distinct {
@@ -328,7 +372,11 @@ impl Parser<'_> {
         let right = self.parse_subexpr(IS_PRECEDENCE + 1)?;
         let height = height.max(right.height);
         let operands = Box::new((left, right));
-        self.make_expr(ExprKind::IsDistinct(operands, is_distinct == negated), start, height)
+        self.make_expr(
+            ExprKind::IsDistinct { operands, negated: is_distinct == negated },
+            start,
+            height,
+        )
     }
 
     fn parse_in(&mut self, left: Expr, negated: bool) -> SqlResult<Expr> {
@@ -337,7 +385,7 @@ impl Parser<'_> {
             // SQLite accepts `x IN table`.
             let query = self.parse_table_as_query()?;
             return self.make_expr(
-                ExprKind::InSubquery(left.into(), query.into(), negated),
+                ExprKind::InSubquery { operand: left.into(), query: query.into(), negated },
                 start,
                 height,
             );
@@ -346,14 +394,14 @@ impl Parser<'_> {
         if self.at_query() {
             let (query, child_height) = self.parse_subquery()?;
             self.expect_symbol(")")?;
-            let kind = ExprKind::InSubquery(left.into(), query, negated);
+            let kind = ExprKind::InSubquery { operand: left.into(), query, negated };
             return self.make_expr(kind, start, height.max(child_height));
         }
         let empty = self.dialect.is_sqlite() && self.at_symbol(")");
         let list = if empty { Vec::new() } else { self.parse_comma_separated(Self::parse_expr)? };
         self.expect_symbol(")")?;
         let height = list.iter().fold(height, |height, it| height.max(it.height));
-        self.make_expr(ExprKind::InList(left.into(), list, negated), start, height)
+        self.make_expr(ExprKind::InList { operand: left.into(), list, negated }, start, height)
     }
 }
 

@@ -14,8 +14,13 @@ impl Parser<'_> {
         let sources = self.parse_comma_separated(Self::parse_table_with_joins)?;
         let count: usize = sources.iter().map(|it| 1 + it.joins.len()).sum();
         if count > limits::MAX_FROM_ITEMS {
-            let message = format!("FROM clause has {count} items; the limit is {}", limits::MAX_FROM_ITEMS);
-            return Err(SqlError::at(SqlState::ProgramLimitExceeded, sources[0].first.span, message));
+            let message =
+                format!("FROM clause has {count} items; the limit is {}", limits::MAX_FROM_ITEMS);
+            return Err(SqlError::at(
+                SqlState::ProgramLimitExceeded,
+                sources[0].first.span,
+                message,
+            ));
         }
         Ok(sources)
     }
@@ -40,7 +45,11 @@ impl Parser<'_> {
             joins.push(Join { kind, source, on });
             if joins.len() > limits::MAX_FROM_ITEMS {
                 let message = format!("FROM clause has more than {} items", limits::MAX_FROM_ITEMS);
-                return Err(SqlError::at(SqlState::ProgramLimitExceeded, self.peek().span, message));
+                return Err(SqlError::at(
+                    SqlState::ProgramLimitExceeded,
+                    self.peek().span,
+                    message,
+                ));
             }
         }
         self.depth -= 1;
@@ -115,8 +124,9 @@ impl Parser<'_> {
         } else {
             self.eat_ident()
         };
-        let is_renamed = alias.is_some() && self.at_symbol("(");
-        let columns = if is_renamed { self.parse_ident_list("a column")? } else { Vec::new() };
+        let has_column_aliases = alias.is_some() && self.at_symbol("(");
+        let columns =
+            if has_column_aliases { self.parse_ident_list("a column")? } else { Vec::new() };
         // SQLite's index hints are ignored.
         if self.dialect.is_sqlite()
             && !self.eat_keywords(&["not", "indexed"])

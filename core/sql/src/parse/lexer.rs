@@ -34,8 +34,11 @@ const SYMBOLS: [&str; 32] = [
 /// The last token is always `Eof`.
 pub(super) fn tokenize(text: &str, dialect: Dialect) -> SqlResult<Vec<Token>> {
     if text.len() > limits::MAX_SQL_BYTES {
-        let message =
-            format!("SQL text is {} bytes long; the limit is {}", text.len(), limits::MAX_SQL_BYTES);
+        let message = format!(
+            "SQL text is {} bytes long; the limit is {}",
+            text.len(),
+            limits::MAX_SQL_BYTES
+        );
         return Err(SqlError::new(SqlState::ProgramLimitExceeded, message));
     }
     let mut lexer = Lexer { text, pos: 0, dialect };
@@ -94,8 +97,12 @@ impl Lexer<'_> {
                             _ if self.pos >= self.text.len() => {
                                 self.pos = start + 2;
                                 let span = self.span_from(start);
-                                return Err(SqlError::at(SqlState::SyntaxError, span, "unterminated /* comment")
-                                    .hint("add the closing */"));
+                                return Err(SqlError::at(
+                                    SqlState::SyntaxError,
+                                    span,
+                                    "unterminated /* comment",
+                                )
+                                .hint("add the closing */"));
                             }
                             _ => self.pos += 1,
                         }
@@ -145,21 +152,25 @@ impl Lexer<'_> {
         let start = self.pos;
         let ch = self.text[start..].chars().next().unwrap_or(' ');
         self.pos += ch.len_utf8();
-        Err(SqlError::at(SqlState::SyntaxError, self.span_from(start), format!("syntax error: unexpected character {ch:?}")))
+        Err(SqlError::at(
+            SqlState::SyntaxError,
+            self.span_from(start),
+            format!("syntax error: unexpected character {ch:?}"),
+        ))
     }
 
     /// A doubled quote stands for itself. `escapes` enables backslash escapes.
-    fn scan_quoted(&mut self, end: char, escapes: bool) -> SqlResult<String> {
+    fn scan_quoted(&mut self, closing_quote: char, escapes: bool) -> SqlResult<String> {
         let start = self.pos;
         let mut content = String::new();
         let mut chars = self.text[start + 1..].char_indices().peekable();
         while let Some((pos, ch)) = chars.next() {
-            if ch == end {
-                if chars.next_if(|(_, next)| *next == end).is_none() {
+            if ch == closing_quote {
+                if chars.next_if(|(_, next)| *next == closing_quote).is_none() {
                     self.pos = start + 1 + pos + ch.len_utf8();
                     return Ok(content);
                 }
-                content.push(end);
+                content.push(closing_quote);
             } else if ch == '\\' && escapes {
                 content.push(match chars.next() {
                     Some((_, 'n')) => '\n',
@@ -183,9 +194,13 @@ impl Lexer<'_> {
             }
         }
         self.pos = start + 1;
-        let description = if end == '\'' { "string" } else { "identifier" };
-        Err(SqlError::at(SqlState::SyntaxError, self.span_from(start), format!("unterminated quoted {description}"))
-            .hint(format!("add the closing {end}")))
+        let description = if closing_quote == '\'' { "string" } else { "identifier" };
+        Err(SqlError::at(
+            SqlState::SyntaxError,
+            self.span_from(start),
+            format!("unterminated quoted {description}"),
+        )
+        .hint(format!("add the closing {closing_quote}")))
     }
 
     /// Scans `$$…$$` or `$tag$…$tag$`.
@@ -196,15 +211,20 @@ impl Lexer<'_> {
             |tag: &&str| tag[1..tag.len() - 1].chars().all(|it| it == '_' || it.is_alphanumeric());
         let Some(tag) = tag.filter(is_tag) else {
             self.pos += 1;
-            return Err(SqlError::at(SqlState::FeatureNotSupported,
+            return Err(SqlError::at(
+                SqlState::FeatureNotSupported,
                 self.span_from(start),
                 "parameters such as $1 are not supported",
             ));
         };
         let Some(end) = rest[tag.len()..].find(tag) else {
             self.pos += tag.len();
-            return Err(SqlError::at(SqlState::SyntaxError, self.span_from(start), "unterminated dollar-quoted string")
-                .hint(format!("add the closing {tag}")));
+            return Err(SqlError::at(
+                SqlState::SyntaxError,
+                self.span_from(start),
+                "unterminated dollar-quoted string",
+            )
+            .hint(format!("add the closing {tag}")));
         };
         self.pos += 2 * tag.len() + end;
         Ok(rest[tag.len()..tag.len() + end].into())
@@ -234,8 +254,12 @@ impl Lexer<'_> {
                 self.pos += 1;
             }
             let content = &self.text[start..self.pos];
-            return Err(SqlError::at(SqlState::SyntaxError, self.span_from(start), format!("trailing junk after numeric literal at or near \"{content}\""))
-                .hint("an identifier that starts with a digit must be double-quoted"));
+            return Err(SqlError::at(
+                SqlState::SyntaxError,
+                self.span_from(start),
+                format!("trailing junk after numeric literal at or near \"{content}\""),
+            )
+            .hint("an identifier that starts with a digit must be double-quoted"));
         }
         Ok(TokenKind::Number)
     }

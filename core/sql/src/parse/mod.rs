@@ -209,7 +209,11 @@ impl<'t> Parser<'t> {
             }
             _ if self.at_symbol("(") => Ok(Statement::Query(self.parse_query()?)),
             _ => {
-                let error = SqlError::at(SqlState::SyntaxError, self.peek().span, self.expected_message("a statement"));
+                let error = SqlError::at(
+                    SqlState::SyntaxError,
+                    self.peek().span,
+                    self.expected_message("a statement"),
+                );
                 let suggestion =
                     nearest(&word, STATEMENT_KEYWORDS.into_iter()).filter(|_| !word.is_empty());
                 Err(error.with_suggestion(suggestion.map(str::to_ascii_uppercase).as_deref()))
@@ -345,13 +349,15 @@ impl<'t> Parser<'t> {
         if token.kind == TokenKind::Eof {
             return format!("syntax error at end of input: expected {expected}");
         }
-        let excerpt: String = self.source_text(token.span).chars().take(MAX_EXCERPT_CHARS).collect();
+        let excerpt: String =
+            self.source_text(token.span).chars().take(MAX_EXCERPT_CHARS).collect();
         format!("syntax error at or near \"{excerpt}\": expected {expected}")
     }
 
     /// A syntax error at the next token, with a hint if it or its predecessor resembles a keyword.
     fn unexpected(&self, expected: &str) -> SqlError {
-        let error = SqlError::at(SqlState::SyntaxError, self.peek().span, self.expected_message(expected));
+        let error =
+            SqlError::at(SqlState::SyntaxError, self.peek().span, self.expected_message(expected));
         let suggestion = |word: &str| {
             let reserved = RESERVED_KEYWORDS.into_iter().filter(|reserved| reserved.len() > 3);
             let lowercase = word.to_ascii_lowercase();
@@ -379,7 +385,8 @@ impl<'t> Parser<'t> {
     }
 
     fn depth_error(&self) -> SqlError {
-        let message = format!("expression is nested more than {} levels deep", limits::MAX_EXPR_DEPTH);
+        let message =
+            format!("expression is nested more than {} levels deep", limits::MAX_EXPR_DEPTH);
         SqlError::at(SqlState::StatementTooComplex, self.peek().span, message)
     }
 }

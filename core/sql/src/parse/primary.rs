@@ -61,7 +61,11 @@ impl Parser<'_> {
             }
         };
         let Some(value) = value else {
-            return Err(SqlError::at(SqlState::NumericValueOutOfRange, span, format!("numeric literal \"{lexeme}\" is out of range")));
+            return Err(SqlError::at(
+                SqlState::NumericValueOutOfRange,
+                span,
+                format!("numeric literal \"{lexeme}\" is out of range"),
+            ));
         };
         self.make_expr(ExprKind::Literal(value), start, 0)
     }
@@ -108,7 +112,8 @@ impl Parser<'_> {
             let mut parts = vec![inner];
             parts.append(&mut self.parse_comma_separated(Self::parse_expr)?);
             self.expect_symbol(")")?;
-            let height = parts.iter().fold(0, |height, it| height.max(it.height)) + ROW_EXPANSION_HEIGHT;
+            let height =
+                parts.iter().fold(0, |height, it| height.max(it.height)) + ROW_EXPANSION_HEIGHT;
             return self.make_expr(ExprKind::Row(parts), start, height);
         }
         self.expect_symbol(")")?;
@@ -120,7 +125,7 @@ impl Parser<'_> {
         let start = self.peek().span;
         let word = self.peek_word().to_ascii_lowercase();
         let is_call = matches!(self.peek_nth(1).kind, TokenKind::Symbol("("));
-        let is_typed = matches!(self.peek_nth(1).kind, TokenKind::StringLiteral(_));
+        let is_typed_literal = matches!(self.peek_nth(1).kind, TokenKind::StringLiteral(_));
         match word.as_str() {
             "null" | "true" | "false" => {
                 self.pos += 1;
@@ -148,7 +153,7 @@ impl Parser<'_> {
                 self.expect_symbol(")")?;
                 self.make_expr(ExprKind::Exists(query), start, child_height)
             }
-            "x" if is_typed && self.dialect.is_sqlite() => {
+            "x" if is_typed_literal && self.dialect.is_sqlite() => {
                 self.pos += 1;
                 let TokenKind::StringLiteral(digits) = &self.peek().kind else {
                     return Err(self.unexpected("hexadecimal digits"));
@@ -156,20 +161,29 @@ impl Parser<'_> {
                 let bytes = decode_hex(digits);
                 self.pos += 1;
                 let span = start.through(self.prev_span());
-                let bytes = bytes
-                    .ok_or_else(|| SqlError::at(SqlState::SyntaxError, span, "invalid blob literal: expected pairs of hexadecimal digits"))?;
+                let bytes = bytes.ok_or_else(|| {
+                    SqlError::at(
+                        SqlState::SyntaxError,
+                        span,
+                        "invalid blob literal: expected pairs of hexadecimal digits",
+                    )
+                })?;
                 self.make_expr(ExprKind::Literal(Value::Bytes(bytes.into())), start, 0)
             }
             "date" | "timestamp" | "timestamptz" | "interval"
-                if is_typed && !self.dialect.is_sqlite() =>
+                if is_typed_literal && !self.dialect.is_sqlite() =>
             {
                 self.parse_temporal_literal(start)
             }
             "timestamp" if self.nth_at_keyword(2, "time") && self.nth_at_keyword(3, "zone") => {
                 self.parse_temporal_literal(start)
             }
-            "time" if is_typed => Err(SqlError::at(SqlState::FeatureNotSupported, start, format!("type \"{word}\" is not supported"))
-                .hint("use DATE, TIMESTAMP or INTERVAL")),
+            "time" if is_typed_literal => Err(SqlError::at(
+                SqlState::FeatureNotSupported,
+                start,
+                format!("type \"{word}\" is not supported"),
+            )
+            .hint("use DATE, TIMESTAMP or INTERVAL")),
             "now" | "current_timestamp" | "current_date"
                 if (is_call || word != "now") && !self.dialect.is_sqlite() =>
             {
@@ -204,9 +218,16 @@ impl Parser<'_> {
         {
             self.pos += 1;
             if self.at_keyword("to") || !is_integer(&text) {
-                let message = format!("interval qualifier {} is only supported on its own, after an integer", unit.to_uppercase());
-                return Err(SqlError::at(SqlState::FeatureNotSupported, start.through(self.prev_span()), message)
-                    .hint("put the units in the string, as in INTERVAL '3 days 04:05'"));
+                let message = format!(
+                    "interval qualifier {} is only supported on its own, after an integer",
+                    unit.to_uppercase()
+                );
+                return Err(SqlError::at(
+                    SqlState::FeatureNotSupported,
+                    start.through(self.prev_span()),
+                    message,
+                )
+                .hint("put the units in the string, as in INTERVAL '3 days 04:05'"));
             }
             text = format!("{} {unit}", text.trim());
         }
@@ -242,9 +263,9 @@ impl Parser<'_> {
         let name = self.parse_ident("a column")?;
         let start = name.span;
         let kind = if self.eat_symbol(".") {
-            ExprKind::Column(Some(name), self.parse_ident("a column")?)
+            ExprKind::Column { table: Some(name), name: self.parse_ident("a column")? }
         } else {
-            ExprKind::Column(None, name)
+            ExprKind::Column { table: None, name }
         };
         self.make_expr(kind, start, 0)
     }
@@ -253,24 +274,26 @@ impl Parser<'_> {
         let start = self.peek().span;
         self.pos += 1;
         let mut height = 0;
-        let mut part = |parser: &mut Self| {
-            let part = parser.parse_expr()?;
-            height = height.max(part.height);
-            Ok(part)
+        let mut parse_child = |parser: &mut Self| {
+            let child = parser.parse_expr()?;
+            height = height.max(child.height);
+            Ok(child)
         };
-        let operand = if self.at_keyword("when") { None } else { Some(Box::new(part(self)?)) };
+        let operand =
+            if self.at_keyword("when") { None } else { Some(Box::new(parse_child(self)?)) };
         let mut arms = Vec::new();
         while self.eat_keyword("when") {
-            let when = part(self)?;
+            let when = parse_child(self)?;
             self.expect_keyword("then")?;
-            arms.push((when, part(self)?));
+            arms.push((when, parse_child(self)?));
         }
         if arms.is_empty() {
             return Err(self.unexpected("WHEN"));
         }
-        let otherwise = if self.eat_keyword("else") { Some(Box::new(part(self)?)) } else { None };
+        let else_result =
+            if self.eat_keyword("else") { Some(Box::new(parse_child(self)?)) } else { None };
         self.expect_keyword("end")?;
-        self.make_expr(ExprKind::Case(operand, arms, otherwise), start, height)
+        self.make_expr(ExprKind::Case { operand, arms, else_result }, start, height)
     }
 
     fn parse_call(&mut self) -> SqlResult<Expr> {
@@ -287,8 +310,11 @@ impl Parser<'_> {
             arguments = self.parse_comma_separated(Self::parse_expr)?;
         }
         // The standard's form: substring(text FROM start FOR length).
-        for (before, word) in [(1, "from"), (2, "for")] {
-            if name.text == "substring" && arguments.len() == before && self.eat_keyword(word) {
+        for (preceding_args, keyword) in [(1, "from"), (2, "for")] {
+            if name.text == "substring"
+                && arguments.len() == preceding_args
+                && self.eat_keyword(keyword)
+            {
                 arguments.push(self.parse_expr()?);
             }
         }
@@ -348,7 +374,7 @@ impl Parser<'_> {
     }
 
     fn parse_precision_and_scale(&mut self, start: Span) -> SqlResult<Type> {
-        let sizes = self.parse_comma_separated(|parser| {
+        let modifiers = self.parse_comma_separated(|parser| {
             let negative = parser.eat_symbol("-");
             match parser.parse_number(negative, start)?.kind {
                 ExprKind::Literal(Value::Integer(size)) => Ok(size),
@@ -357,7 +383,7 @@ impl Parser<'_> {
         })?;
         self.expect_symbol(")")?;
         let max_digits = limits::MAX_NUMERIC_DIGITS as i64;
-        match sizes[..] {
+        match modifiers[..] {
             [precision] if (1..=max_digits).contains(&precision) => {
                 Ok(Type::Decimal(Some((precision as u16, 0))))
             }
@@ -372,8 +398,12 @@ impl Parser<'_> {
                     "NUMERIC precision must be between 1 and {max_digits}, and scale between \
                      -{max_digits} and {max_digits}"
                 );
-                Err(SqlError::at(SqlState::InvalidParameterValue, start.through(self.prev_span()), message)
-                    .hint("NUMERIC(10, 2) has 10 digits, 2 of them after the decimal point"))
+                Err(SqlError::at(
+                    SqlState::InvalidParameterValue,
+                    start.through(self.prev_span()),
+                    message,
+                )
+                .hint("NUMERIC(10, 2) has 10 digits, 2 of them after the decimal point"))
             }
         }
     }
@@ -382,10 +412,8 @@ impl Parser<'_> {
     pub(super) fn enter_query(&mut self) -> SqlResult<()> {
         self.query_depth += 1;
         if self.query_depth > limits::MAX_QUERY_DEPTH {
-            let message = format!(
-                "subqueries are nested more than {} levels deep",
-                limits::MAX_QUERY_DEPTH
-            );
+            let message =
+                format!("subqueries are nested more than {} levels deep", limits::MAX_QUERY_DEPTH);
             return Err(SqlError::at(SqlState::StatementTooComplex, self.peek().span, message));
         }
         Ok(())

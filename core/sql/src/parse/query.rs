@@ -26,12 +26,12 @@ impl Parser<'_> {
     pub(super) fn parse_with_statement(&mut self) -> SqlResult<Statement> {
         self.enter_query()?;
         let with = self.parse_ctes()?;
-        let is = |word: &&&str| self.at_keyword(word);
-        let Some(verb) = ["insert", "replace", "update", "delete"].iter().find(is) else {
+        let is_next = |word: &&&str| self.at_keyword(word);
+        let Some(keyword) = ["insert", "replace", "update", "delete"].iter().find(is_next) else {
             return self.parse_query_body(with).map(Statement::Query);
         };
         self.query_depth -= 1;
-        let mut statement = match *verb {
+        let mut statement = match *keyword {
             "update" => self.parse_update()?,
             "delete" => self.parse_delete()?,
             _ => self.parse_insert()?,
@@ -53,7 +53,11 @@ impl Parser<'_> {
             if rest.len() + 1 >= limits::MAX_SET_OPERANDS {
                 let message =
                     format!("set operation has more than {} operands", limits::MAX_SET_OPERANDS);
-                return Err(SqlError::at(SqlState::ProgramLimitExceeded, self.peek().span, message));
+                return Err(SqlError::at(
+                    SqlState::ProgramLimitExceeded,
+                    self.peek().span,
+                    message,
+                ));
             }
             rest.push((operator, self.parse_query_term()?));
         }
@@ -121,9 +125,14 @@ impl Parser<'_> {
             let query = parser.parse_query()?;
             parser.expect_symbol(")")?;
             if recursive && (parser.at_keyword("search") || parser.at_keyword("cycle")) {
-                let message = format!("{} clause is not supported", parser.peek_word().to_uppercase());
-                return Err(SqlError::at(SqlState::FeatureNotSupported, parser.peek().span, message)
-                    .hint("track the path in a column to order rows or detect cycles"));
+                let message =
+                    format!("{} clause is not supported", parser.peek_word().to_uppercase());
+                return Err(SqlError::at(
+                    SqlState::FeatureNotSupported,
+                    parser.peek().span,
+                    message,
+                )
+                .hint("track the path in a column to order rows or detect cycles"));
             }
             Ok(Cte { name, columns, query, recursive })
         })

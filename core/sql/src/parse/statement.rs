@@ -27,7 +27,10 @@ pub enum Statement {
     /// Brings an ASYNC index up to date.
     RefreshIndex(Ident),
     /// SET of a session option, or RESET if there is no value.
-    Set(Ident, Option<Ident>),
+    Set {
+        name: Ident,
+        value: Option<Ident>,
+    },
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -72,7 +75,10 @@ pub enum TransactionControl {
     /// PREPARE TRANSACTION with its global transaction identifier.
     Prepare(String),
     /// COMMIT PREPARED or ROLLBACK PREPARED. `gid` is the global transaction identifier.
-    FinishPrepared(String, bool),
+    FinishPrepared {
+        gid: String,
+        commit: bool,
+    },
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

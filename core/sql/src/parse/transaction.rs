@@ -38,7 +38,10 @@ impl Parser<'_> {
                 Ok(TransactionControl::Prepare(self.parse_gid()?))
             }
             "commit" | "rollback" if self.eat_keyword("prepared") => {
-                Ok(TransactionControl::FinishPrepared(self.parse_gid()?, keyword == "commit"))
+                Ok(TransactionControl::FinishPrepared {
+                    gid: self.parse_gid()?,
+                    commit: keyword == "commit",
+                })
             }
             "commit" | "end" => {
                 self.skip_transaction_keyword();

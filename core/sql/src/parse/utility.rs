@@ -42,7 +42,7 @@ impl Parser<'_> {
             self.expect_symbol("=")?;
         }
         if is_reset || self.eat_keyword("default") {
-            return Ok(Statement::Set(name, None));
+            return Ok(Statement::Set { name, value: None });
         }
         let text = match &self.peek().kind {
             TokenKind::Word => self.peek_word().to_ascii_lowercase(),
@@ -50,7 +50,7 @@ impl Parser<'_> {
             _ => return Err(self.unexpected("an option value")),
         };
         self.pos += 1;
-        Ok(Statement::Set(name, Some(Ident { text, span: self.prev_span() })))
+        Ok(Statement::Set { name, value: Some(Ident { text, span: self.prev_span() }) })
     }
 
     /// Parses `COPY t (a, b) FROM CSV HEADER '…'`. The data is inline because the engine has no
@@ -61,7 +61,9 @@ impl Parser<'_> {
         let columns =
             if self.at_symbol("(") { self.parse_ident_list("a column")? } else { Vec::new() };
         self.expect_keyword("from")?;
-        self.expect_keyword("csv").map_err(|it| it.hint("COPY only reads inline data, as in COPY t FROM CSV $$1,ann$$"))?;
+        self.expect_keyword("csv").map_err(|it| {
+            it.hint("COPY only reads inline data, as in COPY t FROM CSV $$1,ann$$")
+        })?;
         let header = self.eat_keyword("header");
         let TokenKind::StringLiteral(text) = &self.peek().kind else {
             return Err(self.unexpected("a string literal containing CSV data"));

@@ -78,7 +78,7 @@ impl Parser<'_> {
     }
 
     fn parse_frame(&mut self) -> SqlResult<Option<Frame>> {
-        let from = self.peek().span;
+        let start_span = self.peek().span;
         let unit = if self.eat_keyword("rows") {
             FrameUnit::Rows
         } else if self.eat_keyword("range") {
@@ -109,7 +109,7 @@ impl Parser<'_> {
                 return Err(self.unexpected("CURRENT ROW, GROUP, TIES or NO OTHERS"));
             };
         }
-        let span = from.through(self.prev_span());
+        let span = start_span.through(self.prev_span());
         Ok(Some(Frame { span, unit, start: first, end: last, exclusion }))
     }
 

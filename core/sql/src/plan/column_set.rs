@@ -46,7 +46,7 @@ impl ColumnSet {
         if let Some(query) = expr.subquery() {
             self.add_plan(query);
         }
-        expr.for_each_child(&mut |part| self.add_expr(part));
+        expr.for_each_child(&mut |child| self.add_expr(child));
     }
 
     fn add_plan(&mut self, plan: &LogicalPlan) {

@@ -24,71 +24,85 @@ fn write(expr: &PlanExpr, columns: &[ColumnInfo], text: &mut String) {
     if text.len() > 4 * MAX_CHARS {
         return;
     }
-    let operand = |part: &PlanExpr| {
+    let format_operand = |child: &PlanExpr| {
         let mut inner = String::new();
-        write(part, columns, &mut inner);
+        write(child, columns, &mut inner);
         let is_simple =
-            matches!(part, Expr::Literal(_) | Expr::Column(_) | Expr::Call(..) | Expr::Cast(..));
+            matches!(child, Expr::Literal(_) | Expr::Column(_) | Expr::Call(..) | Expr::Cast(..));
         if is_simple { inner } else { format!("({inner})") }
     };
-    let join = |parts: &[PlanExpr], separator: &str| {
-        let parts: Vec<String> = parts.iter().take(MAX_CHARS).map(operand).collect();
-        parts.join(separator)
+    let join = |exprs: &[PlanExpr], separator: &str| {
+        let exprs: Vec<String> = exprs.iter().take(MAX_CHARS).map(format_operand).collect();
+        exprs.join(separator)
     };
-    let not = |negated: bool| if negated { "NOT " } else { "" };
+    let not_prefix = |negated: bool| if negated { "NOT " } else { "" };
     *text += &match expr {
         Expr::Literal(Value::Null) => "NULL".to_string(),
-        Expr::Literal(Value::Text(it)) => format!("'{}'", it.replace('\'', "''")),
+        Expr::Literal(Value::Text(string)) => format!("'{}'", string.replace('\'', "''")),
         Expr::Literal(value) => value.to_text(crate::dialect::Dialect::Postgres),
         Expr::Column(id) => {
             let info = columns.get(*id as usize);
             info.map_or_else(|| format!("#{id}"), |info| info.name.clone())
         }
-        Expr::Chain(first, rest) => {
+        Expr::Chain { first, rest } => {
             let rest = rest.iter().take(MAX_CHARS);
-            let rest = rest.map(|(infix, it)| format!(" {} {}", infix.symbol(), operand(it)));
-            operand(first) + &rest.collect::<String>()
+            let rest = rest.map(|(op, it)| format!(" {} {}", op.symbol(), format_operand(it)));
+            format_operand(first) + &rest.collect::<String>()
         }
         Expr::Compare(op, operands) => {
-            format!("{} {} {}", operand(&operands.0), op.symbol(), operand(&operands.1))
+            format!(
+                "{} {} {}",
+                format_operand(&operands.0),
+                op.symbol(),
+                format_operand(&operands.1)
+            )
         }
-        Expr::And(parts) => join(parts, " AND "),
-        Expr::Or(parts) => join(parts, " OR "),
-        Expr::Not(inner) => format!("NOT {}", operand(inner)),
-        Expr::Negate(inner) => format!("-{}", operand(inner)),
-        Expr::BitNot(inner) => format!("~{}", operand(inner)),
-        Expr::IsNull(inner, negated) => format!("{} IS {}NULL", operand(inner), not(*negated)),
-        Expr::IsTruth(inner, truth, negated) => {
+        Expr::And(exprs) => join(exprs, " AND "),
+        Expr::Or(exprs) => join(exprs, " OR "),
+        Expr::Not(inner) => format!("NOT {}", format_operand(inner)),
+        Expr::Negate(inner) => format!("-{}", format_operand(inner)),
+        Expr::BitNot(inner) => format!("~{}", format_operand(inner)),
+        Expr::IsNull { operand: inner, negated } => {
+            format!("{} IS {}NULL", format_operand(inner), not_prefix(*negated))
+        }
+        Expr::IsTruth { operand: inner, truth, negated } => {
             let truth = if *truth { "TRUE" } else { "FALSE" };
-            format!("{} IS {}{truth}", operand(inner), not(*negated))
+            format!("{} IS {}{truth}", format_operand(inner), not_prefix(*negated))
         }
-        Expr::IsDistinct(operands, negated) => {
+        Expr::IsDistinct { operands, negated } => {
             format!(
                 "{} IS {}DISTINCT FROM {}",
-                operand(&operands.0),
-                not(*negated),
-                operand(&operands.1)
+                format_operand(&operands.0),
+                not_prefix(*negated),
+                format_operand(&operands.1)
             )
         }
-        Expr::Between(it, negated) => {
+        Expr::Between { operands, negated } => {
             format!(
                 "{} {}BETWEEN {} AND {}",
-                operand(&it.0),
-                not(*negated),
-                operand(&it.1),
-                operand(&it.2)
+                format_operand(&operands.0),
+                not_prefix(*negated),
+                format_operand(&operands.1),
+                format_operand(&operands.2)
             )
         }
-        Expr::In(inner, list, negated) => {
-            format!("{} {}IN ({})", operand(inner), not(*negated), join(list, ", "))
+        Expr::In { operand: inner, list, negated } => {
+            format!("{} {}IN ({})", format_operand(inner), not_prefix(*negated), join(list, ", "))
         }
-        Expr::InSubquery(inner, _, negated) => format!("{} {}IN (SubPlan)", operand(inner), not(*negated)),
-        Expr::Like(it, op) => {
-            format!("{} {}LIKE {}", operand(&it.0), not(op.negated), operand(&it.1))
+        Expr::InSubquery { operand: inner, negated, .. } => {
+            format!("{} {}IN (SubPlan)", format_operand(inner), not_prefix(*negated))
         }
-        Expr::Case(..) => "CASE".to_string(),
-        Expr::Cast(inner, kind) => format!("{}::{}", operand(inner), kind.name()),
-        Expr::Coerce(inner, _) => operand(inner),
+        Expr::Like(operands, options) => {
+            format!(
+                "{} {}LIKE {}",
+                format_operand(&operands.0),
+                not_prefix(options.negated),
+                format_operand(&operands.1)
+            )
+        }
+        Expr::Case { .. } => "CASE".to_string(),
+        Expr::Cast(inner, data_type) => format!("{}::{}", format_operand(inner), data_type.name()),
+        Expr::Coerce(inner, _) => format_operand(inner),
         Expr::Call(function, args) => format!("{}({})", function.name(), join(args, ", ")),
         Expr::ScalarSubquery(_) => "(SubPlan)".to_string(),
         Expr::Exists(_) => "EXISTS (SubPlan)".to_string(),

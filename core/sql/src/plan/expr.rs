@@ -14,25 +14,53 @@ pub enum Expr<C, Q> {
     Literal(Value),
     Column(C),
     /// Left-associative operators of equal precedence.
-    Chain(Box<Self>, Vec<(BinaryOp, Self)>),
+    Chain {
+        first: Box<Self>,
+        rest: Vec<(BinaryOp, Self)>,
+    },
     Compare(Comparison, Box<(Self, Self)>),
     And(Vec<Self>),
     Or(Vec<Self>),
     Not(Box<Self>),
     Negate(Box<Self>),
     BitNot(Box<Self>),
-    IsNull(Box<Self>, bool),
+    IsNull {
+        operand: Box<Self>,
+        negated: bool,
+    },
     /// `IS [NOT] TRUE` or `IS [NOT] FALSE`.
-    IsTruth(Box<Self>, bool, bool),
-    IsDistinct(Box<(Self, Self)>, bool),
+    IsTruth {
+        operand: Box<Self>,
+        truth: bool,
+        negated: bool,
+    },
+    IsDistinct {
+        operands: Box<(Self, Self)>,
+        negated: bool,
+    },
     /// The operands are the tested value, the lower bound and the upper bound.
-    Between(Box<(Self, Self, Self)>, bool),
-    In(Box<Self>, Vec<Self>, bool),
-    InSubquery(Box<Self>, Q, bool),
+    Between {
+        operands: Box<(Self, Self, Self)>,
+        negated: bool,
+    },
+    In {
+        operand: Box<Self>,
+        list: Vec<Self>,
+        negated: bool,
+    },
+    InSubquery {
+        operand: Box<Self>,
+        query: Q,
+        negated: bool,
+    },
     /// `[NOT]` LIKE: text, pattern, escape.
     Like(Box<(Self, Self, Option<Self>)>, LikeOptions),
     /// CASE. Each arm is a (WHEN, THEN) pair.
-    Case(Option<Box<Self>>, Vec<(Self, Self)>, Option<Box<Self>>),
+    Case {
+        operand: Option<Box<Self>>,
+        arms: Vec<(Self, Self)>,
+        otherwise: Option<Box<Self>>,
+    },
     Cast(Box<Self>, Type),
     /// SQLite: applies type affinity before a comparison. PostgreSQL: checks that each step of an
     /// integer chain fits the type.
@@ -60,63 +88,80 @@ impl<C, Q> Expr<C, Q> {
         if let Some(replacement) = rewriter.replace_subtree(self) {
             return Ok(replacement);
         }
-        let pair =
+        let rewrite_pair =
             |exprs: &(Self, Self), rewriter: &mut dyn ExprRewriter<C, Q, C2, Q2>| -> SqlResult<_> {
                 Ok((exprs.0.rewrite(rewriter)?, exprs.1.rewrite(rewriter)?))
             };
-        let boxed = |it: &Self, rewriter: &mut dyn ExprRewriter<C, Q, C2, Q2>| {
-            it.rewrite(rewriter).map(Box::new)
+        let rewrite_boxed = |expr: &Self, rewriter: &mut dyn ExprRewriter<C, Q, C2, Q2>| {
+            expr.rewrite(rewriter).map(Box::new)
         };
         Ok(match self {
             Self::Literal(value) => Expr::Literal(value.clone()),
             Self::Column(column) => return rewriter.column(column),
-            Self::Chain(first, rest) => {
-                let first = boxed(first, rewriter)?;
-                let rest = rest.iter().map(|(infix, it)| Ok((*infix, it.rewrite(rewriter)?)));
-                Expr::Chain(first, rest.collect::<SqlResult<_>>()?)
+            Self::Chain { first, rest } => {
+                let first = rewrite_boxed(first, rewriter)?;
+                let rest = rest.iter().map(|(op, it)| Ok((*op, it.rewrite(rewriter)?)));
+                Expr::Chain { first, rest: rest.collect::<SqlResult<_>>()? }
             }
-            Self::Compare(op, operands) => Expr::Compare(*op, pair(operands, rewriter)?.into()),
-            Self::And(parts) => Expr::And(rewrite_all(parts, rewriter)?),
-            Self::Or(parts) => Expr::Or(rewrite_all(parts, rewriter)?),
-            Self::Not(operand) => Expr::Not(boxed(operand, rewriter)?),
-            Self::Negate(operand) => Expr::Negate(boxed(operand, rewriter)?),
-            Self::BitNot(operand) => Expr::BitNot(boxed(operand, rewriter)?),
-            Self::IsNull(operand, negated) => Expr::IsNull(boxed(operand, rewriter)?, *negated),
-            Self::IsTruth(operand, truth, negated) => {
-                Expr::IsTruth(boxed(operand, rewriter)?, *truth, *negated)
+            Self::Compare(op, operands) => {
+                Expr::Compare(*op, rewrite_pair(operands, rewriter)?.into())
             }
-            Self::IsDistinct(operands, negated) => {
-                Expr::IsDistinct(pair(operands, rewriter)?.into(), *negated)
+            Self::And(exprs) => Expr::And(rewrite_all(exprs, rewriter)?),
+            Self::Or(exprs) => Expr::Or(rewrite_all(exprs, rewriter)?),
+            Self::Not(operand) => Expr::Not(rewrite_boxed(operand, rewriter)?),
+            Self::Negate(operand) => Expr::Negate(rewrite_boxed(operand, rewriter)?),
+            Self::BitNot(operand) => Expr::BitNot(rewrite_boxed(operand, rewriter)?),
+            Self::IsNull { operand, negated } => {
+                Expr::IsNull { operand: rewrite_boxed(operand, rewriter)?, negated: *negated }
             }
-            Self::Between(operands, negated) => {
+            Self::IsTruth { operand, truth, negated } => Expr::IsTruth {
+                operand: rewrite_boxed(operand, rewriter)?,
+                truth: *truth,
+                negated: *negated,
+            },
+            Self::IsDistinct { operands, negated } => Expr::IsDistinct {
+                operands: rewrite_pair(operands, rewriter)?.into(),
+                negated: *negated,
+            },
+            Self::Between { operands, negated } => {
                 let operands = (
                     operands.0.rewrite(rewriter)?,
                     operands.1.rewrite(rewriter)?,
                     operands.2.rewrite(rewriter)?,
                 );
-                Expr::Between(operands.into(), *negated)
+                Expr::Between { operands: operands.into(), negated: *negated }
             }
-            Self::In(operand, list, negated) => {
-                Expr::In(boxed(operand, rewriter)?, rewrite_all(list, rewriter)?, *negated)
-            }
-            Self::InSubquery(operand, query, negated) => {
-                Expr::InSubquery(boxed(operand, rewriter)?, rewriter.query(query)?, *negated)
-            }
-            Self::Like(operands, op) => {
+            Self::In { operand, list, negated } => Expr::In {
+                operand: rewrite_boxed(operand, rewriter)?,
+                list: rewrite_all(list, rewriter)?,
+                negated: *negated,
+            },
+            Self::InSubquery { operand, query, negated } => Expr::InSubquery {
+                operand: rewrite_boxed(operand, rewriter)?,
+                query: rewriter.query(query)?,
+                negated: *negated,
+            },
+            Self::Like(operands, options) => {
                 let escape = operands.2.as_ref().map(|it| it.rewrite(rewriter)).transpose()?;
                 Expr::Like(
                     (operands.0.rewrite(rewriter)?, operands.1.rewrite(rewriter)?, escape).into(),
-                    *op,
+                    *options,
                 )
             }
-            Self::Case(operand, arms, otherwise) => {
-                let operand = operand.as_ref().map(|it| boxed(it, rewriter)).transpose()?;
-                let arms = arms.iter().map(|arm| pair(arm, rewriter)).collect::<SqlResult<_>>()?;
-                let otherwise = otherwise.as_ref().map(|it| boxed(it, rewriter)).transpose()?;
-                Expr::Case(operand, arms, otherwise)
+            Self::Case { operand, arms, otherwise } => {
+                let operand = operand.as_ref().map(|it| rewrite_boxed(it, rewriter)).transpose()?;
+                let arms =
+                    arms.iter().map(|arm| rewrite_pair(arm, rewriter)).collect::<SqlResult<_>>()?;
+                let otherwise =
+                    otherwise.as_ref().map(|it| rewrite_boxed(it, rewriter)).transpose()?;
+                Expr::Case { operand, arms, otherwise }
             }
-            Self::Cast(operand, kind) => Expr::Cast(boxed(operand, rewriter)?, *kind),
-            Self::Coerce(operand, kind) => Expr::Coerce(boxed(operand, rewriter)?, *kind),
+            Self::Cast(operand, data_type) => {
+                Expr::Cast(rewrite_boxed(operand, rewriter)?, *data_type)
+            }
+            Self::Coerce(operand, data_type) => {
+                Expr::Coerce(rewrite_boxed(operand, rewriter)?, *data_type)
+            }
             Self::Call(function, args) => Expr::Call(*function, rewrite_all(args, rewriter)?),
             Self::ScalarSubquery(query) => Expr::ScalarSubquery(rewriter.query(query)?),
             Self::Exists(query) => Expr::Exists(rewriter.query(query)?),
@@ -127,26 +172,28 @@ impl<C, Q> Expr<C, Q> {
     pub fn for_each_child<'e>(&'e self, visit: &mut dyn FnMut(&'e Self)) {
         match self {
             Self::Literal(_) | Self::Column(_) | Self::ScalarSubquery(_) | Self::Exists(_) => {}
-            Self::Chain(first, rest) => {
+            Self::Chain { first, rest } => {
                 visit(first);
                 rest.iter().for_each(|(_, it)| visit(it));
             }
-            Self::Compare(_, operands) | Self::IsDistinct(operands, _) => {
+            Self::Compare(_, operands) | Self::IsDistinct { operands, .. } => {
                 visit(&operands.0);
                 visit(&operands.1);
             }
-            Self::And(parts) | Self::Or(parts) | Self::Call(_, parts) => {
-                parts.iter().for_each(visit);
+            Self::And(exprs) | Self::Or(exprs) | Self::Call(_, exprs) => {
+                exprs.iter().for_each(visit);
             }
             Self::Not(operand) | Self::Negate(operand) | Self::BitNot(operand) => visit(operand),
-            Self::IsNull(operand, _) | Self::IsTruth(operand, ..) => visit(operand),
-            Self::Cast(operand, _) | Self::Coerce(operand, _) | Self::InSubquery(operand, ..) => visit(operand),
-            Self::Between(operands, _) => {
+            Self::IsNull { operand, .. } | Self::IsTruth { operand, .. } => visit(operand),
+            Self::Cast(operand, _)
+            | Self::Coerce(operand, _)
+            | Self::InSubquery { operand, .. } => visit(operand),
+            Self::Between { operands, .. } => {
                 visit(&operands.0);
                 visit(&operands.1);
                 visit(&operands.2);
             }
-            Self::In(operand, list, _) => {
+            Self::In { operand, list, .. } => {
                 visit(operand);
                 list.iter().for_each(visit);
             }
@@ -155,7 +202,7 @@ impl<C, Q> Expr<C, Q> {
                 visit(&operands.1);
                 operands.2.iter().for_each(visit);
             }
-            Self::Case(operand, arms, otherwise) => {
+            Self::Case { operand, arms, otherwise } => {
                 operand.iter().for_each(|it| visit(it));
                 for (when, then) in arms {
                     visit(when);
@@ -169,7 +216,7 @@ impl<C, Q> Expr<C, Q> {
     /// The subquery of this node itself, ignoring children.
     pub fn subquery(&self) -> Option<&Q> {
         match self {
-            Self::InSubquery(_, query, _) | Self::ScalarSubquery(query) | Self::Exists(query) => {
+            Self::InSubquery { query, .. } | Self::ScalarSubquery(query) | Self::Exists(query) => {
                 Some(query)
             }
             _ => None,
@@ -182,8 +229,8 @@ impl<C, Q> Expr<C, Q> {
 }
 
 fn rewrite_all<C, Q, C2, Q2>(
-    parts: &[Expr<C, Q>],
+    exprs: &[Expr<C, Q>],
     rewriter: &mut dyn ExprRewriter<C, Q, C2, Q2>,
 ) -> SqlResult<Vec<Expr<C2, Q2>>> {
-    parts.iter().map(|it| it.rewrite(rewriter)).collect()
+    exprs.iter().map(|it| it.rewrite(rewriter)).collect()
 }

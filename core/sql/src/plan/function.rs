@@ -106,9 +106,10 @@ impl Function {
         arg_count: usize,
         dialect: Dialect,
     ) -> Option<(Self, usize, usize)> {
-        let &(_, function, _, min_args, max_args) = FUNCTIONS
-            .iter()
-            .find(|(candidate, _, dialects, ..)| *candidate == name && dialects.contains(dialect))?;
+        let &(_, function, _, min_args, max_args) =
+            FUNCTIONS.iter().find(|(candidate, _, dialects, ..)| {
+                *candidate == name && dialects.contains(dialect)
+            })?;
         // With a single argument, `min` and `max` are aggregates.
         let is_aggregate = matches!(name, "min" | "max") && arg_count < 2;
         (!is_aggregate).then_some((function, min_args, max_args))
@@ -116,8 +117,12 @@ impl Function {
 
     /// Names of all scalar, aggregate and window functions.
     pub fn names() -> impl Iterator<Item = &'static str> {
-        let windows = WINDOWS.iter().map(|(name, ..)| *name);
-        FUNCTIONS.iter().map(|(name, ..)| *name).chain(AGGREGATES.iter().map(|(name, ..)| *name)).chain(windows)
+        let windows = WINDOW_FUNCTIONS.iter().map(|(name, ..)| *name);
+        FUNCTIONS
+            .iter()
+            .map(|(name, ..)| *name)
+            .chain(AGGREGATES.iter().map(|(name, ..)| *name))
+            .chain(windows)
     }
 
     #[must_use]
@@ -169,7 +174,7 @@ pub enum WindowFunction {
 }
 
 /// Name, function, minimum and maximum arity.
-const WINDOWS: [(&str, WindowFunction, usize, usize); 11] = [
+const WINDOW_FUNCTIONS: [(&str, WindowFunction, usize, usize); 11] = [
     ("row_number", WindowFunction::RowNumber, 0, 0),
     ("rank", WindowFunction::Rank, 0, 0),
     ("dense_rank", WindowFunction::DenseRank, 0, 0),
@@ -187,7 +192,8 @@ impl WindowFunction {
     /// Returns the function with its minimum and maximum arity.
     #[must_use]
     pub fn from_name(name: &str) -> Option<(Self, usize, usize)> {
-        let &(_, function, min_args, max_args) = WINDOWS.iter().find(|(candidate, ..)| *candidate == name)?;
+        let &(_, function, min_args, max_args) =
+            WINDOW_FUNCTIONS.iter().find(|(candidate, ..)| *candidate == name)?;
         Some((function, min_args, max_args))
     }
 }
@@ -217,13 +223,19 @@ const AGGREGATES: [(&str, Aggregate, Dialects); 18] = [
 impl Aggregate {
     #[must_use]
     pub fn from_name(name: &str, dialect: Dialect) -> Option<Self> {
-        AGGREGATES.iter().find(|(candidate, _, dialects)| *candidate == name && dialects.contains(dialect)).map(|(_, function, _)| *function)
+        AGGREGATES
+            .iter()
+            .find(|(candidate, _, dialects)| *candidate == name && dialects.contains(dialect))
+            .map(|(_, function, _)| *function)
     }
 
     #[must_use]
     pub fn name(self) -> &'static str {
         let canonical = if self == Self::BigIntSum { Self::Sum } else { self };
-        AGGREGATES.iter().find(|(_, function, _)| *function == canonical).map_or("first", |(name, ..)| name)
+        AGGREGATES
+            .iter()
+            .find(|(_, function, _)| *function == canonical)
+            .map_or("first", |(name, ..)| name)
     }
 
     /// Whether partial states computed on shards can be merged.

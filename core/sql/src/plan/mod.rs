@@ -49,7 +49,11 @@ pub enum LogicalOp {
     /// `generate_series`: start, stop, step.
     Series(Box<[PlanExpr; 3]>),
     Sort(Box<LogicalPlan>, Vec<SortKey>),
-    Limit(Box<LogicalPlan>, u64, Option<u64>),
+    Limit {
+        input: Box<LogicalPlan>,
+        offset: u64,
+        count: Option<u64>,
+    },
     Distinct(Box<LogicalPlan>),
     DistinctOn(Box<LogicalPlan>, Vec<ColumnId>),
     Lateral(Box<LateralJoin>),
@@ -72,8 +76,8 @@ pub struct LateralJoin {
 pub struct RecursiveCte {
     pub id: u32,
     /// The non-recursive term.
-    pub base: LogicalPlan,
-    pub next: LogicalPlan,
+    pub base_term: LogicalPlan,
+    pub recursive_term: LogicalPlan,
     pub union_all: bool,
     /// Pushed-down limit that ends iteration early.
     pub limit: Option<u64>,
@@ -114,17 +118,17 @@ pub struct WindowCall {
     pub aggregate: Option<(Aggregate, bool)>,
     pub args: Vec<PlanExpr>,
     pub filter: Option<PlanExpr>,
-    pub partition: Vec<PlanExpr>,
+    pub partition_by: Vec<PlanExpr>,
     /// ORDER BY: expression, descending, nulls first.
-    pub order: Vec<(PlanExpr, bool, bool)>,
+    pub order_by: Vec<(PlanExpr, bool, bool)>,
     pub frame: WindowFrame,
 }
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct WindowFrame {
     pub unit: FrameUnit,
-    pub from: FrameBound<Value>,
-    pub to: FrameBound<Value>,
+    pub start: FrameBound<Value>,
+    pub end: FrameBound<Value>,
     pub exclusion: FrameExclusion,
 }
 
@@ -134,8 +138,8 @@ impl Default for WindowFrame {
         let unit = FrameUnit::Range;
         Self {
             unit,
-            from: FrameBound::UnboundedPreceding,
-            to: FrameBound::CurrentRow,
+            start: FrameBound::UnboundedPreceding,
+            end: FrameBound::CurrentRow,
             exclusion: FrameExclusion::NoOthers,
         }
     }
@@ -151,13 +155,13 @@ impl Aggregation {
 
 impl WindowCall {
     pub fn exprs(&self) -> impl Iterator<Item = &PlanExpr> {
-        let order = self.order.iter().map(|it| &it.0);
-        self.args.iter().chain(&self.filter).chain(&self.partition).chain(order)
+        let order = self.order_by.iter().map(|it| &it.0);
+        self.args.iter().chain(&self.filter).chain(&self.partition_by).chain(order)
     }
 
     pub fn exprs_mut(&mut self) -> impl Iterator<Item = &mut PlanExpr> {
-        let order = self.order.iter_mut().map(|it| &mut it.0);
-        self.args.iter_mut().chain(&mut self.filter).chain(&mut self.partition).chain(order)
+        let order = self.order_by.iter_mut().map(|it| &mut it.0);
+        self.args.iter_mut().chain(&mut self.filter).chain(&mut self.partition_by).chain(order)
     }
 }
 
@@ -190,9 +194,9 @@ impl LogicalPlan {
             LogicalOp::OuterJoin(outer) => outer.on.iter().for_each(visit),
             LogicalOp::Series(exprs) => exprs.iter().for_each(visit),
             LogicalOp::Window(_, calls) => calls.iter().flat_map(WindowCall::exprs).for_each(visit),
-            LogicalOp::Aggregate(group) => {
-                group.keys.iter().for_each(&mut *visit);
-                for call in &group.calls {
+            LogicalOp::Aggregate(aggregation) => {
+                aggregation.keys.iter().for_each(&mut *visit);
+                for call in &aggregation.calls {
                     call.argument.iter().for_each(&mut *visit);
                     call.separator.iter().for_each(&mut *visit);
                     call.filter.iter().for_each(&mut *visit);
@@ -212,7 +216,7 @@ impl LogicalPlan {
             | LogicalOp::Project(input, _)
             | LogicalOp::Sort(input, _)
             | LogicalOp::Window(input, _)
-            | LogicalOp::Limit(input, ..)
+            | LogicalOp::Limit { input, .. }
             | LogicalOp::DistinctOn(input, _)
             | LogicalOp::Distinct(input) => visit(input),
             LogicalOp::Lateral(lateral) => {
@@ -226,10 +230,10 @@ impl LogicalPlan {
                 visit(&outer.left);
                 visit(&outer.right);
             }
-            LogicalOp::Aggregate(group) => visit(&group.input),
+            LogicalOp::Aggregate(aggregation) => visit(&aggregation.input),
             LogicalOp::Recursive(recursive) => {
-                visit(&recursive.base);
-                visit(&recursive.next);
+                visit(&recursive.base_term);
+                visit(&recursive.recursive_term);
             }
         }
     }
@@ -248,5 +252,5 @@ fn visit_subquery_scans<'p>(expr: &'p PlanExpr, visit: &mut dyn FnMut(&'p Logica
     if let Some(query) = expr.subquery() {
         query.for_each_scan(visit);
     }
-    expr.for_each_child(&mut |part| visit_subquery_scans(part, visit));
+    expr.for_each_child(&mut |child| visit_subquery_scans(child, visit));
 }

@@ -7,7 +7,7 @@ use alloc::format;
 use alloc::string::String;
 
 impl SchemaImporter {
-    pub(super) fn alter(&mut self, mut reader: TokenReader<'_>, line: u32) {
+    pub(super) fn read_alter(&mut self, mut reader: TokenReader<'_>, line: u32) {
         if reader.eat(&["database"]) {
             self.read_regions(reader);
             return;
@@ -42,13 +42,18 @@ impl SchemaImporter {
             self.read_table_options(&mut draft, reader);
         } else if !draft.is_partition {
             for action in split_commas(reader.tokens) {
-                self.alter_action(&mut draft, TokenReader::new(action), line);
+                self.read_alter_action(&mut draft, TokenReader::new(action), line);
             }
         }
         self.drafts[index] = draft;
     }
 
-    fn alter_action(&mut self, draft: &mut TableDraft, mut reader: TokenReader<'_>, line: u32) {
+    fn read_alter_action(
+        &mut self,
+        draft: &mut TableDraft,
+        mut reader: TokenReader<'_>,
+        line: u32,
+    ) {
         let start = reader;
         if reader.eat(&["add"]) {
             reader.eat(&["column"]);
@@ -64,14 +69,14 @@ impl SchemaImporter {
             }
         } else if reader.eat(&["modify"]) || reader.eat(&["change"]) {
             reader.eat(&["column"]);
-            let old = reader.peek().map(|it| it.text.clone());
+            let old_name = reader.peek().map(|it| it.text.clone());
             if start.at(&["change"]) {
                 reader.next();
             }
-            let position = draft.columns.iter().position(|it| Some(&it.name) == old.as_ref());
+            let position = draft.columns.iter().position(|it| Some(&it.name) == old_name.as_ref());
             self.read_column(draft, reader);
-            if let (Some(position), Some(new)) = (position, draft.columns.pop()) {
-                draft.columns[position] = new;
+            if let (Some(position), Some(new_column)) = (position, draft.columns.pop()) {
+                draft.columns[position] = new_column;
             }
         } else if reader.eat(&["alter"]) {
             reader.eat(&["column"]);
@@ -91,7 +96,11 @@ impl SchemaImporter {
             } else if reader.eat(&["add"]) && self.eat_identity(&mut reader) {
                 column.is_identity = true;
             } else if reader.eat(&["type"]) || reader.eat(&["set", "data", "type"]) {
-                self.warn(line, &format!("{}.{name}", draft.name), "ALTER COLUMN TYPE is not supported; the original type is kept");
+                self.warn(
+                    line,
+                    &format!("{}.{name}", draft.name),
+                    "ALTER COLUMN TYPE is not supported; the original type is kept",
+                );
             }
         } else if !start.at(&["owner"]) && !start.at(&["auto_increment"]) {
             let keywords = start.tokens.iter().take(3).map(|it| it.text.to_uppercase());
@@ -129,8 +138,8 @@ impl SchemaImporter {
     }
 
     /// Sets the distribution from Citus or a VSchema, overriding PARTITION BY.
-    pub(super) fn distribution(&mut self, index: usize, distribution: TableDistribution) {
-        self.drafts[index].distribution = distribution;
+    pub(super) fn set_distribution(&mut self, index: usize, set_distribution: TableDistribution) {
+        self.drafts[index].distribution = set_distribution;
         self.drafts[index].partitions.clear();
     }
 }

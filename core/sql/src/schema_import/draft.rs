@@ -86,7 +86,10 @@ pub(super) enum TableDistribution {
 #[derive(Clone, Debug)]
 pub(super) enum PartitionBound {
     /// `None` is unbounded.
-    Range(Option<Vec<Token>>, Option<Vec<Token>>),
+    Range {
+        lower: Option<Vec<Token>>,
+        upper: Option<Vec<Token>>,
+    },
     List(Vec<Vec<Token>>),
     Hash,
     Default,

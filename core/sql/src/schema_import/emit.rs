@@ -2,7 +2,7 @@
 //! accepts all output.
 
 use super::draft::{ColumnDraft, ForeignKeyDraft, PartitionBound, TableDistribution, TableDraft};
-use super::expression::{identifier, identifier_list, strip_parens};
+use super::expression::{identifier_list, quote_identifier, strip_parens};
 use super::{DeferredStatement, ImportedSchema, SchemaImporter};
 use crate::value::Type;
 use crate::{Cluster, Dialect, Settings, Value};
@@ -57,7 +57,7 @@ impl SchemaImporter {
             .collect();
         let mut order = Vec::with_capacity(pending.len());
         while !pending.is_empty() {
-            let before = pending.len();
+            let pending_count = pending.len();
             let mut blocked = Vec::new();
             for position in pending {
                 let is_blocked = dependencies[position].iter().any(|it| {
@@ -65,7 +65,7 @@ impl SchemaImporter {
                 });
                 if is_blocked { blocked.push(position) } else { order.push(position) }
             }
-            if blocked.len() == before {
+            if blocked.len() == pending_count {
                 order.push(blocked.remove(0));
             }
             pending = blocked;
@@ -81,14 +81,15 @@ impl SchemaImporter {
             lines.push(self.emit_column(&draft, column));
         }
         for key in draft.keys.iter().filter(|it| it.columns.len() > 1 || !it.primary) {
-            let word = if key.primary { "primary key" } else { "unique" };
-            lines.push(format!("{word} ({})", identifier_list(&key.columns)));
+            let keyword = if key.primary { "primary key" } else { "unique" };
+            lines.push(format!("{keyword} ({})", identifier_list(&key.columns)));
         }
         let mut constraints = self.emit_checks(&draft);
         for foreign_key in core::mem::take(&mut draft.foreign_keys) {
-            let other = self.draft_index(&foreign_key.table).filter(|it| *it != position);
+            let referenced_draft =
+                self.draft_index(&foreign_key.table).filter(|it| *it != position);
             let tables = &cluster.gateway().catalog().tables;
-            if other.is_some_and(|it| !tables.contains_key(&self.drafts[it].name)) {
+            if referenced_draft.is_some_and(|it| !tables.contains_key(&self.drafts[it].name)) {
                 let object = format!("foreign key on {}", draft.name);
                 self.warn(
                     foreign_key.line,
@@ -100,34 +101,30 @@ impl SchemaImporter {
             constraints.push(self.emit_foreign_key(&draft, &foreign_key));
         }
         let shard_by = self.emit_shard_by(&draft);
-        let quoted_name = identifier(&draft.name);
-        let text = |constraints: &[OptionalConstraint], shard_by: &str| {
+        let quoted_name = quote_identifier(&draft.name);
+        let create_table_sql = |constraints: &[OptionalConstraint], shard_by: &str| {
             let elements = lines.iter().chain(constraints.iter().map(|it| &it.sql));
             let elements: Vec<&str> = elements.map(String::as_str).collect();
             format!("create table {quoted_name} (\n  {}\n){shard_by};\n", elements.join(",\n  "))
         };
-        let mut sql = text(&constraints, &shard_by);
+        let mut sql = create_table_sql(&constraints, &shard_by);
         let mut result = cluster.run(&sql);
         if result.is_err() {
             // Drop each constraint that fails on its own.
-            constraints.retain(|it| {
-                let alone = core::slice::from_ref(it);
-                let error = cluster.clone().run(&text(alone, "")).err();
+            constraints.retain(|constraint| {
+                let single_constraint = core::slice::from_ref(constraint);
+                let error = cluster.clone().run(&create_table_sql(single_constraint, "")).err();
                 if let Some(error) = &error {
-                    self.warn(it.line, &it.object, &error.message);
+                    self.warn(constraint.line, &constraint.object, &error.message);
                 }
                 error.is_none()
             });
-            sql = text(&constraints, &shard_by);
+            sql = create_table_sql(&constraints, &shard_by);
             result = cluster.run(&sql);
         }
         if let (Err(error), false) = (&result, shard_by.is_empty()) {
-            self.warn(
-                draft.line,
-                &draft.name,
-                &format!("SHARD BY skipped: {}", error.message),
-            );
-            sql = text(&constraints, "");
+            self.warn(draft.line, &draft.name, &format!("SHARD BY skipped: {}", error.message));
+            sql = create_table_sql(&constraints, "");
             result = cluster.run(&sql);
         }
         if let Err(error) = result {
@@ -148,7 +145,7 @@ impl SchemaImporter {
             let create = |index_name: &str| {
                 format!(
                     "create {unique}index {} on {quoted_name} ({}){included}{filter}{scope};\n",
-                    identifier(index_name),
+                    quote_identifier(index_name),
                     identifier_list(&index.columns)
                 )
             };
@@ -168,13 +165,14 @@ impl SchemaImporter {
     fn emit_column(&mut self, draft: &TableDraft, column: &ColumnDraft) -> String {
         let object = format!("{}.{}", draft.name, column.name);
         let is_key = draft.keys.iter().any(|it| it.primary && it.columns == [column.name.as_str()]);
-        let quoted_name = identifier(&column.name);
+        let quoted_name = quote_identifier(&column.name);
         let default = column.default.as_deref().unwrap_or_default();
         let is_identity = column.is_identity
             || default.iter().any(|it| matches!(it.text.as_str(), "nextval" | "unique_rowid"));
         if is_identity && is_key {
-            let word = if column.data_type.name == "bigint" { "bigserial" } else { "serial" };
-            return format!("{quoted_name} {word} primary key");
+            let serial_type =
+                if column.data_type.name == "bigint" { "bigserial" } else { "serial" };
+            return format!("{quoted_name} {serial_type} primary key");
         }
         let mut sql = format!("{quoted_name} {}", column.data_type.name);
         if is_identity {
@@ -208,7 +206,7 @@ impl SchemaImporter {
             object: object(),
             line: *line,
         });
-        let values =
+        let enum_checks =
             draft.columns.iter().filter(|it| !it.data_type.enum_values.is_empty()).map(|column| {
                 let values = column
                     .data_type
@@ -216,10 +214,14 @@ impl SchemaImporter {
                     .iter()
                     .map(|it| format!("'{}'", it.replace('\'', "''")));
                 let values: Vec<String> = values.collect();
-                let sql = format!("check ({} in ({}))", identifier(&column.name), values.join(", "));
+                let sql = format!(
+                    "check ({} in ({}))",
+                    quote_identifier(&column.name),
+                    values.join(", ")
+                );
                 OptionalConstraint { sql, object: object(), line: column.line }
             });
-        declared.chain(values).collect()
+        declared.chain(enum_checks).collect()
     }
 
     fn emit_foreign_key(
@@ -237,7 +239,7 @@ impl SchemaImporter {
         let sql = format!(
             "foreign key ({}) references {}{targets}{}",
             identifier_list(&foreign_key.columns),
-            identifier(table),
+            quote_identifier(table),
             foreign_key.actions
         );
         let object = format!("foreign key on {}", draft.name);
@@ -250,23 +252,25 @@ impl SchemaImporter {
             TableDistribution::Unspecified => String::new(),
             TableDistribution::Native(rule) => format!(" shard by {rule}"),
             TableDistribution::Reference => " shard by reference".to_string(),
-            TableDistribution::Hash(column) => format!(" shard by hash ({})", identifier(column)),
-            TableDistribution::VendorHash(column, product) => {
+            TableDistribution::Hash(column) => {
+                format!(" shard by hash ({})", quote_identifier(column))
+            }
+            TableDistribution::VendorHash(column, vendor_hash) => {
                 let mapped =
                     draft.columns.iter().find(|it| it.name == *column).map(|it| &it.data_type);
                 let mapped = mapped.filter(|it| it.warning.is_none() && it.enum_values.is_empty());
                 let data_type = mapped.and_then(|it| Type::from_name(&it.name, Dialect::Postgres));
-                if data_type.and_then(|it| product.key_type(it)).is_some() {
+                if data_type.and_then(|it| vendor_hash.key_type(it)).is_some() {
                     return format!(
                         " shard by hash ({}) using {}",
-                        identifier(column),
-                        product.keyword()
+                        quote_identifier(column),
+                        vendor_hash.keyword()
                     );
                 }
                 let reason = "the source's hash function is not supported for this key type; row \
                  placement will differ";
                 self.warn(draft.line, &draft.name, reason);
-                format!(" shard by hash ({})", identifier(column))
+                format!(" shard by hash ({})", quote_identifier(column))
             }
             TableDistribution::List(column) => {
                 let lists = draft.partitions.iter().filter_map(|it| match it {
@@ -279,14 +283,14 @@ impl SchemaImporter {
                 if lists.is_empty() {
                     return self.fall_back_to_hash(draft, column);
                 }
-                format!(" shard by list ({}) in ({})", identifier(column), lists.join(", "))
+                format!(" shard by list ({}) in ({})", quote_identifier(column), lists.join(", "))
             }
             TableDistribution::Range(column) => {
                 let bounds = self.split_points(draft, column);
                 if bounds.is_empty() {
                     return self.fall_back_to_hash(draft, column);
                 }
-                format!(" shard by range ({}) at ({})", identifier(column), bounds.join(", "))
+                format!(" shard by range ({}) at ({})", quote_identifier(column), bounds.join(", "))
             }
         }
     }
@@ -294,7 +298,7 @@ impl SchemaImporter {
     fn fall_back_to_hash(&mut self, draft: &TableDraft, column: &str) -> String {
         let reason = "no partition bounds found; using hash sharding";
         self.warn(draft.line, &draft.name, reason);
-        format!(" shard by hash ({})", identifier(column))
+        format!(" shard by hash ({})", quote_identifier(column))
     }
 
     /// Sorted boundaries between range partitions. The outermost bounds are omitted unless an
@@ -307,7 +311,7 @@ impl SchemaImporter {
         let (mut unbounded_below, mut unbounded_above) = (false, false);
         for partition in &draft.partitions {
             match partition {
-                PartitionBound::Range(low, high) => {
+                PartitionBound::Range { lower: low, upper: high } => {
                     unbounded_below |= low.is_none();
                     unbounded_above |= high.is_none();
                     lows.extend(low.as_ref().map(|it| self.translate_default(it)));
@@ -317,21 +321,23 @@ impl SchemaImporter {
                 PartitionBound::List(_) | PartitionBound::Hash => {}
             }
         }
-        let all: Vec<&String> = lows.iter().chain(&highs).collect();
-        let rows = all
+        let all_bounds: Vec<&String> = lows.iter().chain(&highs).collect();
+        let rows = all_bounds
             .iter()
             .enumerate()
             .map(|(position, it)| format!("({position}, {it}::{})", column.data_type.name));
         let rows: Vec<String> = rows.collect();
         // Let the engine sort and deduplicate the bounds as values of the column's type.
-        let sort = format!(
+        let sort_query = format!(
             "select min(i), b from (values {}) as v (i, b) group by b order by b",
             rows.join(", ")
         );
-        let sorted = Cluster::new(Settings::default()).run(&sort).unwrap_or_default();
+        let sorted = Cluster::new(Settings::default()).run(&sort_query).unwrap_or_default();
         let rows = sorted.first().map_or(&[][..], |it| &it.rows);
         let bound_of = |row: &crate::value::Row| match row.first() {
-            Some(Value::Integer(position)) => all.get(*position as usize).map(|it| (*it).clone()),
+            Some(Value::Integer(position)) => {
+                all_bounds.get(*position as usize).map(|it| (*it).clone())
+            }
             _ => None,
         };
         let mut bounds: Vec<String> = rows.iter().filter_map(bound_of).collect();

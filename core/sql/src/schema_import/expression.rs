@@ -25,12 +25,12 @@ const SPACED_KEYWORDS: [&str; 26] = [
 const MAX_UNWRAP_DEPTH: usize = 20;
 
 /// Formats an identifier, quoting it if necessary.
-pub(super) fn identifier(name: &str) -> String {
+pub(super) fn quote_identifier(name: &str) -> String {
     let is_column = |statement: &Statement| {
         let Statement::Query(query) = statement else { return false };
         let QueryTerm::Select(select) = &query.first else { return false };
         let [SelectItem::Expr(expr, None)] = &*select.items else { return false };
-        matches!(&expr.kind, ExprKind::Column(None, column) if column.text == name)
+        matches!(&expr.kind, ExprKind::Column { table: None, name: column } if column.text == name)
     };
     let is_simple = name.bytes().all(|it| it == b'_' || it.is_ascii_alphanumeric());
     let parsed = if is_simple {
@@ -39,16 +39,14 @@ pub(super) fn identifier(name: &str) -> String {
         Ok(Vec::new())
     };
     match parsed {
-        Ok(statements) if statements.first().is_some_and(|it| is_column(&it.0)) => {
-            name.into()
-        }
+        Ok(statements) if statements.first().is_some_and(|it| is_column(&it.0)) => name.into(),
         _ => format!("\"{}\"", name.replace('"', "\"\"")),
     }
 }
 
-pub(super) fn identifier_list(all: &[String]) -> String {
-    let all: Vec<String> = all.iter().map(|it| identifier(it)).collect();
-    all.join(", ")
+pub(super) fn identifier_list(items: &[String]) -> String {
+    let items: Vec<String> = items.iter().map(|it| quote_identifier(it)).collect();
+    items.join(", ")
 }
 
 pub(super) fn strip_parens(tokens: &[Token]) -> &[Token] {
@@ -81,36 +79,36 @@ impl SchemaImporter {
         let mut sql = String::new();
         let mut reader = TokenReader::new(tokens);
         while let Some(token) = reader.peek() {
-            let next = self.translate_token(&mut reader, token);
-            let is_call = next.starts_with('(') && {
+            let fragment = self.translate_token(&mut reader, token);
+            let is_call = fragment.starts_with('(') && {
                 let word = sql.rsplit([' ', '(']).next().unwrap_or_default();
                 let is_name = |it: char| it == '_' || it == '"' || it.is_ascii_alphanumeric();
                 word.ends_with(is_name) && !SPACED_KEYWORDS.contains(&word)
             };
-            let omit_space = [",", ")", ".", "::", "["].iter().any(|it| next.starts_with(it))
+            let omit_space = [",", ")", ".", "::", "["].iter().any(|it| fragment.starts_with(it))
                 || sql.ends_with(['(', '.', '['])
                 || sql.ends_with("::");
-            if !sql.is_empty() && !next.is_empty() && !omit_space && !is_call {
+            if !sql.is_empty() && !fragment.is_empty() && !omit_space && !is_call {
                 sql.push(' ');
             }
-            sql += &next;
+            sql += &fragment;
         }
         sql
     }
 
     fn translate_token(&self, reader: &mut TokenReader<'_>, token: &Token) -> String {
-        let array = |reader: &mut TokenReader<'_>| {
+        let translate_array = |reader: &mut TokenReader<'_>| {
             reader.next();
             reader.next();
             reader.bracketed().and_then(array_elements).map(|it| self.translate(it))
         };
-        let before = *reader;
+        let start = *reader;
         if reader.at(&["=", "any"]) || reader.at(&["<>", "all"]) {
-            let word = if reader.at(&["="]) { "in" } else { "not in" };
-            if let Some(items) = array(reader) {
-                return format!("{word} ({items})");
+            let operator = if reader.at(&["="]) { "in" } else { "not in" };
+            if let Some(items) = translate_array(reader) {
+                return format!("{operator} ({items})");
             }
-            *reader = before;
+            *reader = start;
         }
         reader.next();
         match token.kind {
@@ -136,7 +134,7 @@ impl SchemaImporter {
                 String::new()
             }
             TokenKind::Word | TokenKind::QuotedIdent => {
-                let mut lookahead = before;
+                let mut lookahead = start;
                 let qualified = lookahead.qualified_name();
                 if let Some(qualified) = qualified.filter(|it| it.schema.is_some()) {
                     let is_known_schema = |it: &str| {
@@ -149,11 +147,11 @@ impl SchemaImporter {
                     if qualified.schema.as_deref().is_some_and(is_known_schema) {
                         *reader = lookahead;
                         let draft = self.draft_index(&qualified).map(|i| &self.drafts[i].name);
-                        return identifier(draft.unwrap_or(&qualified.name));
+                        return quote_identifier(draft.unwrap_or(&qualified.name));
                     }
                 }
                 if token.kind == TokenKind::QuotedIdent {
-                    identifier(&token.text)
+                    quote_identifier(&token.text)
                 } else {
                     token.text.clone()
                 }
@@ -162,8 +160,8 @@ impl SchemaImporter {
     }
 
     pub(super) fn translate_list(&self, tokens: &[Vec<Token>]) -> String {
-        let all: Vec<String> = tokens.iter().map(|it| self.translate(it)).collect();
-        all.join(", ")
+        let items: Vec<String> = tokens.iter().map(|it| self.translate(it)).collect();
+        items.join(", ")
     }
 
     /// Translates a default or partition bound, dropping a redundant cast on a string literal.

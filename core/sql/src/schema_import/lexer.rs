@@ -35,16 +35,17 @@ struct Lexer<'t> {
     line: u32,
     tokens: Vec<Token>,
     /// Whether strings use backslash escapes, as in MySQL.
-    escapes: bool,
+    backslash_escapes: bool,
     /// The statement terminator, set by MySQL's DELIMITER.
     delimiter: &'t str,
 }
 
 /// Normalizes every statement terminator to `;`.
 pub(super) fn tokenize(text: &str) -> Vec<Token> {
-// Backticks indicate a MySQL dump.
-    let escapes = text.contains('`');
-    let mut lexer = Lexer { text, pos: 0, line: 1, tokens: Vec::new(), escapes, delimiter: ";" };
+    // Backticks indicate a MySQL dump.
+    let backslash_escapes = text.contains('`');
+    let mut lexer =
+        Lexer { text, pos: 0, line: 1, tokens: Vec::new(), backslash_escapes, delimiter: ";" };
     while lexer.pos < text.len() {
         lexer.next_token();
     }
@@ -57,8 +58,8 @@ impl<'t> Lexer<'t> {
     }
 
     fn skip(&mut self, length: usize) {
-        let passed = &self.rest()[..length];
-        self.line += passed.bytes().filter(|it| *it == b'\n').count() as u32;
+        let skipped = &self.rest()[..length];
+        self.line += skipped.bytes().filter(|it| *it == b'\n').count() as u32;
         self.pos += length;
     }
 
@@ -99,7 +100,9 @@ impl<'t> Lexer<'t> {
             }
             // Inside a routine body, under a custom delimiter.
             ';' => 1,
-            '\'' => return self.scan_quoted('\'', TokenKind::StringLiteral, self.escapes),
+            '\'' => {
+                return self.scan_quoted('\'', TokenKind::StringLiteral, self.backslash_escapes);
+            }
             'e' | 'E' if rest[1..].starts_with('\'') => {
                 self.pos += 1;
                 return self.scan_quoted('\'', TokenKind::StringLiteral, true);
@@ -107,14 +110,15 @@ impl<'t> Lexer<'t> {
             '"' | '`' => return self.scan_quoted(first, TokenKind::QuotedIdent, false),
             '$' if self.scan_dollar_quoted() => return,
             '0'..='9' => {
-                let is_part = |it: char| it.is_ascii_alphanumeric() || it == '.';
-                let length = rest.find(|it| !is_part(it)).unwrap_or(rest.len());
+                let is_token_char = |it: char| it.is_ascii_alphanumeric() || it == '.';
+                let length = rest.find(|it| !is_token_char(it)).unwrap_or(rest.len());
                 self.push(TokenKind::Number, &rest[..length]);
                 length
             }
             _ if first == '_' || first == '@' || first.is_alphabetic() => {
-                let is_part = |it: char| it.is_alphanumeric() || matches!(it, '_' | '$' | '@');
-                let length = rest.find(|it| !is_part(it)).unwrap_or(rest.len());
+                let is_token_char =
+                    |it: char| it.is_alphanumeric() || matches!(it, '_' | '$' | '@');
+                let length = rest.find(|it| !is_token_char(it)).unwrap_or(rest.len());
                 let word = rest[..length].to_lowercase();
                 if word == "delimiter" && self.at_statement_start() {
                     let line = rest.lines().next().unwrap_or_default();
@@ -141,24 +145,24 @@ impl<'t> Lexer<'t> {
     /// Skips the delimiter and any data that follows COPY FROM stdin.
     fn finish_statement(&mut self, length: usize) {
         self.skip(length);
-        let before = self.tokens.iter().rev().skip(1).map(|it| it.text.as_str());
-        if before.take(2).eq(["stdin", "from"]) {
+        let preceding_tokens = self.tokens.iter().rev().skip(1).map(|it| it.text.as_str());
+        if preceding_tokens.take(2).eq(["stdin", "from"]) {
             self.skip(self.length_through("\n\\."));
         }
     }
 
-    fn scan_quoted(&mut self, end: char, kind: TokenKind, escapes: bool) {
+    fn scan_quoted(&mut self, closing_quote: char, kind: TokenKind, backslash_escapes: bool) {
         let mut content = String::new();
         let mut chars = self.rest().char_indices().skip(1).peekable();
         let mut length = self.rest().len();
         while let Some((pos, ch)) = chars.next() {
-            if ch == end {
-                if chars.next_if(|(_, next)| *next == end).is_none() {
+            if ch == closing_quote {
+                if chars.next_if(|(_, next)| *next == closing_quote).is_none() {
                     length = pos + 1;
                     break;
                 }
-                content.push(end);
-            } else if ch == '\\' && escapes {
+                content.push(closing_quote);
+            } else if ch == '\\' && backslash_escapes {
                 content.extend(chars.next().map(|(_, next)| match next {
                     'n' => '\n',
                     't' => '\t',

@@ -111,12 +111,12 @@ fn is_passthrough(statement: &[Token]) -> bool {
 pub fn needs_import(text: &str) -> bool {
     let tokens = lexer::tokenize(text);
     let mut is_foreign = false;
-    let (mut has_tables, mut alters) = (false, false);
+    let (mut has_tables, mut has_alter_table) = (false, false);
     for_each_statement(&tokens, |statement| {
         let reader = TokenReader::new(statement);
-        let creates = reader.at(&["create", "table"]);
-        has_tables |= creates;
-        alters |= reader.at(&["alter", "table"]);
+        let is_create_table = reader.at(&["create", "table"]);
+        has_tables |= is_create_table;
+        has_alter_table |= reader.at(&["alter", "table"]);
         let is_call = reader.at(&["select"])
             && statement.iter().any(|it| {
                 matches!(
@@ -134,7 +134,7 @@ pub fn needs_import(text: &str) -> bool {
             &["create", "extension"],
             &["{"],
         ];
-        let has_foreign_options = creates && {
+        let has_foreign_options = is_create_table && {
             let mut tail = reader;
             tail.take_until(&["partition", "locality", "engine", "as"]);
             tail.peek().is_some_and(|it| it.text != "as")
@@ -149,10 +149,10 @@ pub fn needs_import(text: &str) -> bool {
         return false;
     };
     // A parse error in DDL suggests a dump. Anywhere else it is the user's syntax error.
-    let before = lexer::tokenize(text.get(..span.end as usize).unwrap_or_default());
-    for_each_statement(&before, |statement| {
+    let tokens_until_error = lexer::tokenize(text.get(..span.end as usize).unwrap_or_default());
+    for_each_statement(&tokens_until_error, |statement| {
         let reader = TokenReader::new(statement);
-        is_foreign = alters && (reader.at(&["alter"]) || reader.at(&["create"]));
+        is_foreign = has_alter_table && (reader.at(&["alter"]) || reader.at(&["create"]));
     });
     // The only foreign feature may be a type or key syntax.
     let lexeme = text.get(span.start as usize..span.end as usize);
@@ -162,9 +162,9 @@ pub fn needs_import(text: &str) -> bool {
 #[must_use]
 pub fn import_schema(text: &str) -> ImportedSchema {
     let tokens = lexer::tokenize(text);
-    let mut schema = SchemaImporter::default();
-    for_each_statement(&tokens, |statement| schema.read_statement(statement));
-    schema.emit()
+    let mut importer = SchemaImporter::default();
+    for_each_statement(&tokens, |statement| importer.read_statement(statement));
+    importer.emit()
 }
 
 /// Returns the table name and a reader positioned at the action.
@@ -179,18 +179,18 @@ fn split_alter_table(statement: &[Token]) -> Option<(String, TokenReader<'_>)> {
 fn for_each_statement<'t>(tokens: &'t [Token], mut visit: impl FnMut(&'t [Token])) {
     let mut reader = TokenReader::new(tokens);
     while reader.peek().is_some() {
-        let from = reader.tokens;
+        let remaining = reader.tokens;
         if reader.at(&["{"]) {
             reader.bracketed();
-            visit(&from[..from.len() - reader.tokens.len()]);
+            visit(&remaining[..remaining.len() - reader.tokens.len()]);
             continue;
         }
-        let length = from.iter().position(|it| it.kind == TokenKind::Symbol && it.text == ";");
-        let length = length.unwrap_or(from.len());
+        let length = remaining.iter().position(|it| it.kind == TokenKind::Symbol && it.text == ";");
+        let length = length.unwrap_or(remaining.len());
         if length > 0 {
-            visit(&from[..length]);
+            visit(&remaining[..length]);
         }
-        reader.tokens = from.get(length + 1..).unwrap_or_default();
+        reader.tokens = remaining.get(length + 1..).unwrap_or_default();
     }
 }
 
@@ -215,11 +215,15 @@ impl SchemaImporter {
         if reader.at(&["{"]) {
             self.read_vschema(statement);
         } else if self.must_keep_order(statement) {
-            self.deferred.push(DeferredStatement { view_name: None, line, tokens: statement.into() });
+            self.deferred.push(DeferredStatement {
+                view_name: None,
+                line,
+                tokens: statement.into(),
+            });
         } else if reader.eat(&["create"]) {
-            self.create(reader, line);
+            self.read_create(reader, line);
         } else if reader.eat(&["alter"]) {
-            self.alter(reader, line);
+            self.read_alter(reader, line);
         } else if reader.at(&["select"]) && self.read_citus_call(reader, line) {
         } else if reader.at(&["drop"])
             && is_passthrough(statement)
@@ -228,7 +232,11 @@ impl SchemaImporter {
             // Deferring this DROP would remove the newly created table.
             self.warn(line, "DROP", "skipped: object does not exist yet");
         } else if is_passthrough(statement) {
-            self.deferred.push(DeferredStatement { view_name: None, line, tokens: statement.into() });
+            self.deferred.push(DeferredStatement {
+                view_name: None,
+                line,
+                tokens: statement.into(),
+            });
         } else if reader.at(&["copy"]) {
             self.warn(line, "COPY", "table data is not imported");
         } else {
@@ -246,12 +254,12 @@ impl SchemaImporter {
         reader.next();
         reader.next();
         let Some(path) = reader.qualified_name() else { return true };
-        let creates = |tokens: &[Token]| {
+        let creates_target = |tokens: &[Token]| {
             TokenReader::new(tokens).at(&["create"]) && tokens.iter().any(|it| it.text == path.name)
         };
         self.draft_index(&path).is_some()
             || self.drafts.iter().flat_map(|it| &it.indexes).any(|it| it.name == path.name)
-            || self.deferred.iter().any(|it| creates(&it.tokens))
+            || self.deferred.iter().any(|it| creates_target(&it.tokens))
     }
 
     /// Whether DDL must keep its position instead of being folded into CREATE TABLE. True for
@@ -259,8 +267,8 @@ impl SchemaImporter {
     /// later ALTER TABLE of that table.
     fn must_keep_order(&self, statement: &[Token]) -> bool {
         let mut reader = TokenReader::new(statement);
-        let has_begun = || self.deferred.iter().any(|it| it.view_name.is_none());
-        let is_late = if reader.eat(&["create", "table"]) {
+        let follows_query_or_dml = || self.deferred.iter().any(|it| it.view_name.is_none());
+        let is_order_dependent = if reader.eat(&["create", "table"]) {
             reader.eat(&["if", "not", "exists"]);
             reader.qualified_name().is_some() && reader.at(&["as"])
         } else if let Some((table, action)) = split_alter_table(statement) {
@@ -272,15 +280,15 @@ impl SchemaImporter {
                 return true;
             }
             let native_actions = [["add", "column"], ["drop", "column"], ["shard", "by"]];
-            native_actions.iter().any(|it| action.at(it)) && has_begun()
+            native_actions.iter().any(|it| action.at(it)) && follows_query_or_dml()
         } else {
             (reader.at(&["create", "index"]) || reader.at(&["create", "unique", "index"]))
-                && has_begun()
+                && follows_query_or_dml()
         };
-        is_late && parse(&self.translate(statement), Dialect::Postgres).is_ok()
+        is_order_dependent && parse(&self.translate(statement), Dialect::Postgres).is_ok()
     }
 
-    fn create(&mut self, mut reader: TokenReader<'_>, line: u32) {
+    fn read_create(&mut self, mut reader: TokenReader<'_>, line: u32) {
         let mut prefix = String::from("CREATE");
         // Modifiers such as OR REPLACE, UNIQUE and ALGORITHM=UNDEFINED precede the object type.
         let mut is_unique = false;

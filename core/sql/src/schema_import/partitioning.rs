@@ -32,7 +32,7 @@ impl SchemaImporter {
         {
             let line = reader.peek().map_or(draft.line, |it| it.line);
             if reader.eat(&["partition", "by"]) {
-                self.partition_by(draft, &mut reader, line);
+                self.read_partition_by(draft, &mut reader, line);
             } else if reader.eat(&["shard", "by"]) {
                 draft.distribution = TableDistribution::Native(self.translate(reader.tokens));
                 draft.partitions.clear();
@@ -74,16 +74,16 @@ impl SchemaImporter {
         let name = column.unwrap_or_else(|| "crdb_region".into());
         if !draft.columns.iter().any(|it| it.name == name) {
             // CockroachDB adds the region column implicitly.
-            let text = |text: &String| Token {
+            let string_token = |string_token: &String| Token {
                 kind: TokenKind::StringLiteral,
-                text: text.clone(),
+                text: string_token.clone(),
                 line: draft.line,
             };
             draft.columns.push(ColumnDraft {
                 name: name.clone(),
                 data_type: MappedType { name: "text".into(), ..MappedType::default() },
                 not_null: true,
-                default: self.regions.first().map(|it| vec![text(it)]),
+                default: self.regions.first().map(|it| vec![string_token(it)]),
                 line: draft.line,
                 ..ColumnDraft::default()
             });
@@ -98,19 +98,24 @@ impl SchemaImporter {
             })
             .collect();
         // If the regions are unknown, hashing still colocates each region's rows.
-        let is_known = !self.regions.is_empty();
+        let has_regions = !self.regions.is_empty();
         draft.distribution =
-            if is_known { TableDistribution::List(name) } else { TableDistribution::Hash(name) };
+            if has_regions { TableDistribution::List(name) } else { TableDistribution::Hash(name) };
     }
 
-    fn partition_by(&mut self, draft: &mut TableDraft, reader: &mut TokenReader<'_>, line: u32) {
+    fn read_partition_by(
+        &mut self,
+        draft: &mut TableDraft,
+        reader: &mut TokenReader<'_>,
+        line: u32,
+    ) {
         reader.eat(&["linear"]);
         let Some(method) = reader.eat_any(&["hash", "key", "range", "list"]) else { return };
         reader.eat(&["columns"]);
         let key_exprs = reader.bracketed().map(split_commas).unwrap_or_default();
         let column = match key_exprs.first() {
-            Some([one]) if matches!(one.kind, TokenKind::Word | TokenKind::QuotedIdent) => {
-                one.text.clone()
+            Some([token]) if matches!(token.kind, TokenKind::Word | TokenKind::QuotedIdent) => {
+                token.text.clone()
             }
             // MySQL's `KEY ()` means the primary key.
             None => match draft.keys.iter().find(|it| it.primary) {
@@ -148,7 +153,7 @@ impl SchemaImporter {
                 draft.partitions.push(PartitionBound::Hash);
             } else if partition.eat(&["less", "than"]) {
                 let upper = partition.bracketed().and_then(range_bound);
-                draft.partitions.push(PartitionBound::Range(lower, upper.clone()));
+                draft.partitions.push(PartitionBound::Range { lower, upper: upper.clone() });
                 lower = upper;
             } else {
                 self.read_partition_bound(draft, partition);
@@ -183,17 +188,17 @@ impl SchemaImporter {
         let partition = if reader.eat(&["from"]) {
             let from = reader.bracketed().and_then(range_bound);
             reader.eat(&["to"]);
-            PartitionBound::Range(from, reader.bracketed().and_then(range_bound))
+            PartitionBound::Range { lower: from, upper: reader.bracketed().and_then(range_bound) }
         } else if reader.eat(&["in"]) {
             let values = reader.bracketed().map(split_commas).unwrap_or_default();
             if values.iter().any(|it| it.iter().any(|it| it.text == "default")) {
                 PartitionBound::Default
             } else {
                 // Unwrap a parenthesized value.
-                let first = |it: &&[Token]| {
-                    TokenReader::new(it).bracketed().map_or_else(|| (*it).into(), Into::into)
+                let unwrap_value = |value: &&[Token]| {
+                    TokenReader::new(value).bracketed().map_or_else(|| (*value).into(), Into::into)
                 };
-                PartitionBound::List(values.iter().map(first).collect())
+                PartitionBound::List(values.iter().map(unwrap_value).collect())
             }
         } else if reader.eat(&["with"]) {
             // WITH (MODULUS …) identifies PostgreSQL.
@@ -221,14 +226,14 @@ impl SchemaImporter {
         let is_reference = reader.at(&["create_reference_table"]);
         reader.next();
         let args = reader.bracketed().map(split_commas).unwrap_or_default();
-        let text = |index: usize| -> Option<&String> {
+        let string_arg = |index: usize| -> Option<&String> {
             args.get(index)?
                 .iter()
                 .find(|it| it.kind == TokenKind::StringLiteral)
                 .map(|it| &it.text)
         };
         // The string argument holds a possibly quoted table name.
-        let tokens = super::lexer::tokenize(text(0).map_or("", String::as_str));
+        let tokens = super::lexer::tokenize(string_arg(0).map_or("", String::as_str));
         let path = TokenReader::new(&tokens).qualified_name();
         let Some(index) = path.as_ref().and_then(|it| self.draft_index(it)) else {
             let name = path.map_or_else(String::new, |it| it.name);
@@ -236,36 +241,27 @@ impl SchemaImporter {
             return true;
         };
         let name = self.drafts[index].name.clone();
-        let named_arg = |word: &str| {
-            let has_name = |it: &&&[Token]| it.len() > 2 && it[0].text == word;
+        let named_arg = |arg_name: &str| {
+            let has_name = |it: &&&[Token]| it.len() > 2 && it[0].text == arg_name;
             args.iter().find(has_name).and_then(|it| it.last()).map(|it| it.text.as_str())
         };
         if named_arg("colocate_with") == Some("none") {
-            let reason =
-                "colocate_with is ignored; hash-sharded tables are always colocated";
+            let reason = "colocate_with is ignored; hash-sharded tables are always colocated";
             self.warn(line, &name, reason);
         }
         if !self.drafts[index].partitions.is_empty() && !is_reference {
-            self.warn(
-                line,
-                &name,
-                "PARTITION BY is ignored on a distributed table",
-            );
+            self.warn(line, &name, "PARTITION BY is ignored on a distributed table");
         }
         let distribution = if is_reference {
             TableDistribution::Reference
         } else {
             let is_named = args.get(2).is_some_and(|it| it.len() > 1);
             let method = named_arg("distribution_type")
-                .or_else(|| text(2).map(String::as_str).filter(|_| !is_named));
+                .or_else(|| string_arg(2).map(String::as_str).filter(|_| !is_named));
             if method.is_some_and(|it| it != "hash") {
-                self.warn(
-                    line,
-                    &name,
-                    "distribution type is not supported; using hash sharding",
-                );
+                self.warn(line, &name, "distribution type is not supported; using hash sharding");
             }
-            match text(1) {
+            match string_arg(1) {
                 Some(column) => TableDistribution::VendorHash(
                     column.trim_matches('"').into(),
                     VendorHash::Citus,
@@ -273,7 +269,7 @@ impl SchemaImporter {
                 None => TableDistribution::Unspecified,
             }
         };
-        self.distribution(index, distribution);
+        self.set_distribution(index, distribution);
         true
     }
 }

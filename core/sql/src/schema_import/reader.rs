@@ -110,7 +110,7 @@ impl<'t> TokenReader<'t> {
 
     /// Consumes at least one token, stopping before any of `words` outside brackets.
     pub(super) fn take_until(&mut self, words: &[&str]) -> &'t [Token] {
-        let all = self.tokens;
+        let start = self.tokens;
         let mut is_first = true;
         while self.peek().is_some() && (is_first || !words.iter().any(|word| self.at(&[word]))) {
             if self.bracketed().is_none() {
@@ -118,7 +118,7 @@ impl<'t> TokenReader<'t> {
             }
             is_first = false;
         }
-        &all[..all.len() - self.tokens.len()]
+        &start[..start.len() - self.tokens.len()]
     }
 
     /// Advances to any of `words` outside brackets. Returns false at the end of input.
@@ -146,8 +146,9 @@ fn key_column(tokens: &[Token]) -> Option<String> {
     // CockroachDB and MySQL write expressions in parentheses of their own.
     let name = reader.name()?;
     if reader.at(&["("]) {
-        let is_length = |it: &[Token]| matches!(it, [one] if one.kind == TokenKind::Number);
-        reader.bracketed().filter(|it| is_length(it))?;
+        let is_prefix_length =
+            |it: &[Token]| matches!(it, [token] if token.kind == TokenKind::Number);
+        reader.bracketed().filter(|it| is_prefix_length(it))?;
     }
     if reader.at(&["."]) || reader.peek().is_some_and(|it| it.kind != TokenKind::Word) {
         return None;

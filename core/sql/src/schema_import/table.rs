@@ -80,8 +80,8 @@ impl SchemaImporter {
         match (existing, prefixed(path)) {
             (Some(_), Some(name)) => return name,
             (Some(existing), None) => {
-                if let Some(other) = prefixed(&existing.path) {
-                    existing.name = other;
+                if let Some(prefixed_name) = prefixed(&existing.path) {
+                    existing.name = prefixed_name;
                 }
             }
             (None, _) => {}
@@ -146,13 +146,17 @@ impl SchemaImporter {
         } else if reader.at(&["exclude", "using"]) || reader.at(&["exclude", "("]) {
             self.warn(line, &object, "EXCLUDE constraints are not supported");
         } else if reader.eat(&["like"]) {
-            let other = reader.qualified_name().and_then(|it| self.find_draft_mut(&it).cloned());
-            draft.columns.extend(other.into_iter().flat_map(|it| it.columns));
-        } else if let Some(word) = ["fulltext", "spatial", "inverted", "vector"]
+            let template = reader.qualified_name().and_then(|it| self.find_draft_mut(&it).cloned());
+            draft.columns.extend(template.into_iter().flat_map(|it| it.columns));
+        } else if let Some(index_type) = ["fulltext", "spatial", "inverted", "vector"]
             .into_iter()
             .find(|it| reader.at(&[it, "key"]) || reader.at(&[it, "index"]))
         {
-            self.warn(line, &object, &format!("{} indexes are not supported", word.to_uppercase()));
+            self.warn(
+                line,
+                &object,
+                &format!("{} indexes are not supported", index_type.to_uppercase()),
+            );
         } else if reader.at(&["family"]) && at_index_definition(reader) {
             // CockroachDB column families are ignored.
         } else if reader.at(&["unique"]) || reader.at(&["key"]) || reader.at(&["index"]) {
@@ -209,11 +213,11 @@ impl SchemaImporter {
         loop {
             if reader.at(&["on", "delete"]) || reader.at(&["on", "update"]) {
                 reader.next();
-                let when = reader.next().map_or("", |it| it.text.as_str());
+                let event = reader.next().map_or("", |it| it.text.as_str());
                 if reader.eat(&["cascade"]) {
-                    actions += &format!(" on {when} cascade");
+                    actions += &format!(" on {event} cascade");
                 } else if reader.eat(&["set", "null"]) {
-                    actions += &format!(" on {when} set null");
+                    actions += &format!(" on {event} set null");
                 } else if reader.eat(&["set", "default"]) {
                     let reason = "SET DEFAULT is not supported; using RESTRICT";
                     self.warn(line, &format!("{}.{}", draft.name, columns.join("_")), reason);
@@ -224,7 +228,8 @@ impl SchemaImporter {
                 reader.next();
             } else if reader.eat(&["not", "deferrable"]) || reader.eat(&["not", "valid"]) {
             } else if reader.eat(&["deferrable"]) || reader.eat(&["initially", "deferred"]) {
-                let reason = "DEFERRABLE is not supported; foreign keys are checked after each statement";
+                let reason =
+                    "DEFERRABLE is not supported; foreign keys are checked after each statement";
                 self.warn(line, &format!("{}.{}", draft.name, columns.join("_")), reason);
                 reader.eat(&["initially", "deferred"]);
             } else {
@@ -292,7 +297,11 @@ impl SchemaImporter {
                     .and_then(|_| reader.next());
             } else if reader.eat(&["null"]) || reader.eat(&["not", "visible"]) {
             } else {
-                self.warn(line, &object, &format!("unrecognized column option {}", token.text.to_uppercase()));
+                self.warn(
+                    line,
+                    &object,
+                    &format!("unrecognized column option {}", token.text.to_uppercase()),
+                );
                 reader.next();
                 reader.take_until(&DEFAULT_TERMINATORS);
             }

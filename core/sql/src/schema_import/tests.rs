@@ -232,7 +232,11 @@ create view v as select rental.id as id from rental where rental.store = 1;
     );
     assert_contains_all(
         &warnings.join("\n"),
-        &["FULLTEXT indexes are not supported", "ON UPDATE is not supported", "t: CREATE TRIGGER is not supported"],
+        &[
+            "FULLTEXT indexes are not supported",
+            "ON UPDATE is not supported",
+            "t: CREATE TRIGGER is not supported",
+        ],
     );
 }
 
@@ -395,7 +399,7 @@ fn skips_drop_only_for_undefined_objects() {
 }
 
 #[test]
-fn handles_late_columns_and_a_column_named_global() {
+fn imports_columns_added_after_dml_and_a_column_named_global() {
     let (text, warnings) = import_and_run(
         "create extension x; create table a (id int primary key, c int, global bool);
         create unique index i on a (c) where global; insert into a values (1, 1, false), (2, 1, false);

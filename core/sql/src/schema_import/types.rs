@@ -84,7 +84,7 @@ impl SchemaImporter {
                 ..MappedType::named("text")
             },
         };
-        let mut size = reader.bracketed();
+        let mut type_args = reader.bracketed();
         loop {
             if reader.eat_any(&IGNORED_MODIFIERS).is_some() {
             } else if reader.eat(&["unsigned"]) {
@@ -97,30 +97,29 @@ impl SchemaImporter {
             } else if name == "timestamp" && reader.eat(&["with", "time", "zone"]) {
                 mapped.name = "timestamptz".into();
             } else if reader.eat(&["with", "time", "zone"]) {
-                mapped.warning =
-                    Some("WITH TIME ZONE is ignored for this type".into());
+                mapped.warning = Some("WITH TIME ZONE is ignored for this type".into());
             } else if reader.eat(&["character", "set"])
                 || reader.eat(&["charset"])
                 || reader.eat(&["collate"])
             {
                 reader.qualified_name();
             } else if reader.at(&["("]) {
-                size = reader.bracketed();
+                type_args = reader.bracketed();
             } else {
                 break;
             }
         }
-        match size {
+        match type_args {
             Some(values) if name == "enum" => {
-                let texts = split_commas(values).into_iter().flatten();
-                let texts = texts.filter(|it| it.kind == TokenKind::StringLiteral);
-                mapped.enum_values = texts.map(|it| it.text.clone()).collect();
+                let labels = split_commas(values).into_iter().flatten();
+                let labels = labels.filter(|it| it.kind == TokenKind::StringLiteral);
+                mapped.enum_values = labels.map(|it| it.text.clone()).collect();
             }
             Some(size) if mapped.name == "numeric" => {
                 let size: Vec<&str> = size.iter().map(|it| it.text.as_str()).collect();
                 mapped.name = format!("numeric({})", size.concat().replace(',', ", "));
             }
-            Some([one]) if name == "bit" && one.text == "1" => {
+            Some([length]) if name == "bit" && length.text == "1" => {
                 mapped = MappedType::named("boolean");
             }
             _ => {}

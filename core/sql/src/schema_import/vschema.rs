@@ -16,10 +16,10 @@ const MAX_KEYSPACE_DEPTH: usize = 4;
 
 fn json_members(tokens: &[Token]) -> Vec<(&str, &[Token])> {
     let inner = TokenReader::new(tokens).bracketed().unwrap_or_default();
-    let pair = |it: &'_ [Token]| it.len() > 2 && it[1].text == ":";
+    let is_member = |it: &'_ [Token]| it.len() > 2 && it[1].text == ":";
     split_commas(inner)
         .into_iter()
-        .filter(|it| pair(it))
+        .filter(|it| is_member(it))
         .map(|it| (it[0].text.as_str(), &it[2..]))
         .collect()
 }
@@ -42,13 +42,14 @@ impl SchemaImporter {
         self.read_keyspace(tokens, MAX_KEYSPACE_DEPTH);
     }
 
-    fn read_keyspace(&mut self, tokens: &[Token], depth: usize) {
+    fn read_keyspace(&mut self, tokens: &[Token], remaining_depth: usize) {
         let line = tokens.first().map_or(1, |it| it.line);
         let Some(tables) = json_field(tokens, "tables") else {
-            for (_, inner) in
-                json_members(tokens).into_iter().filter(|it| it.1[0].text == "{" && depth > 0)
+            for (_, inner) in json_members(tokens)
+                .into_iter()
+                .filter(|it| it.1[0].text == "{" && remaining_depth > 0)
             {
-                self.read_keyspace(inner, depth - 1);
+                self.read_keyspace(inner, remaining_depth - 1);
             }
             return;
         };
@@ -78,7 +79,7 @@ impl SchemaImporter {
             return;
         };
         if kind == "reference" {
-            self.distribution(index, TableDistribution::Reference);
+            self.set_distribution(index, TableDistribution::Reference);
             return;
         }
         for (position, vindex) in json_field(table, "column_vindexes")
@@ -115,15 +116,17 @@ impl SchemaImporter {
                 continue;
             }
             if position > 0 {
-                let reason =
-                    "secondary vindex skipped; lookups on this column query all shards";
+                let reason = "secondary vindex skipped; lookups on this column query all shards";
                 self.warn(line, &format!("{name}.{column}"), reason);
                 continue;
             }
             let matches_type =
                 |it: &&(&str, VendorHash)| it.0.strip_prefix("vitess_") == Some(vindex_type);
-            if let Some((_, product)) = VendorHash::ALL.iter().find(matches_type) {
-                self.distribution(index, TableDistribution::VendorHash(column.into(), *product));
+            if let Some((_, vendor_hash)) = VendorHash::ALL.iter().find(matches_type) {
+                self.set_distribution(
+                    index,
+                    TableDistribution::VendorHash(column.into(), *vendor_hash),
+                );
                 continue;
             }
             if vindex_type.starts_with("region") {
@@ -135,7 +138,7 @@ impl SchemaImporter {
                 );
                 self.warn(line, &format!("{name}.{column}"), &reason);
             }
-            self.distribution(index, TableDistribution::Hash(column.into()));
+            self.set_distribution(index, TableDistribution::Hash(column.into()));
         }
     }
 
@@ -147,13 +150,13 @@ impl SchemaImporter {
         line: u32,
     ) -> Option<usize> {
         let columns = json_elements(json_field(table, "columns")?);
-        let column = |it: &&[Token]| {
-            let word = json_string(it, "type").unwrap_or("text").to_lowercase();
-            let word = [Token { kind: TokenKind::Word, text: word, line }];
-            let data_type = self.read_type(&mut TokenReader::new(&word))?;
+        let column = |column_json: &&[Token]| {
+            let type_name = json_string(column_json, "type").unwrap_or("text").to_lowercase();
+            let type_tokens = [Token { kind: TokenKind::Word, text: type_name, line }];
+            let data_type = self.read_type(&mut TokenReader::new(&type_tokens))?;
             let data_type = MappedType { warning: None, ..data_type };
             Some(ColumnDraft {
-                name: json_string(it, "name")?.into(),
+                name: json_string(column_json, "name")?.into(),
                 data_type,
                 line,
                 ..ColumnDraft::default()

@@ -39,25 +39,25 @@ impl Chunk {
     }
 
     #[must_use]
-    pub fn column(&self, at: usize) -> Option<&ColumnVector<'static>> {
-        self.columns.get(at)?.as_deref()
+    pub fn column(&self, position: usize) -> Option<&ColumnVector<'static>> {
+        self.columns.get(position)?.as_deref()
     }
 
-    pub fn set_column(&mut self, at: usize, vector: ColumnVector<'static>) {
-        self.columns.resize(self.columns.len().max(at + 1), None);
-        self.columns[at] = Some(Rc::new(vector));
+    pub fn set_column(&mut self, position: usize, vector: ColumnVector<'static>) {
+        self.columns.resize(self.columns.len().max(position + 1), None);
+        self.columns[position] = Some(Rc::new(vector));
     }
 
     fn has_columns(&self, columns: &[usize]) -> bool {
-        columns.iter().all(|at| matches!(self.columns.get(*at), Some(Some(_))))
+        columns.iter().all(|position| matches!(self.columns.get(*position), Some(Some(_))))
     }
 
     fn materialize(&mut self, columns: &[usize]) {
-        for at in columns {
-            if self.column(*at).is_none() {
+        for position in columns {
+            if self.column(*position).is_none() {
                 let values =
-                    self.rows.iter().map(|row| row.get(*at).cloned().unwrap_or(Value::Null));
-                self.set_column(*at, ColumnVector::dictionary_encode(values.collect()));
+                    self.rows.iter().map(|row| row.get(*position).cloned().unwrap_or(Value::Null));
+                self.set_column(*position, ColumnVector::dictionary_encode(values.collect()));
             }
         }
     }
@@ -71,7 +71,7 @@ impl Chunk {
 
 impl ChunkCache {
     /// Returns the chunks if they cover every row.
-    pub(super) fn all(&self) -> Option<&[Rc<Chunk>]> {
+    pub(super) fn complete_chunks(&self) -> Option<&[Rc<Chunk>]> {
         self.is_complete.then_some(&self.chunks)
     }
 
@@ -79,11 +79,11 @@ impl ChunkCache {
     pub(super) fn invalidate(&mut self, row_id: i64) {
         self.is_complete = false;
         let after = self.chunks.partition_point(|chunk| chunk.row_id_range().0 <= row_id);
-        let Some(at) = after.checked_sub(1) else { return };
-        let chunk = &self.chunks[at];
+        let Some(position) = after.checked_sub(1) else { return };
+        let chunk = &self.chunks[position];
         // Rebuild a partly filled chunk so that it absorbs appended rows.
         if row_id <= chunk.row_id_range().1 || chunk.rows.len() < MAX_CHUNK_ROWS {
-            self.chunks.remove(at);
+            self.chunks.remove(position);
         }
     }
 
@@ -101,12 +101,15 @@ impl ChunkCache {
         if rows.len() < MIN_TABLE_ROWS {
             return;
         }
-        let old = core::mem::take(&mut self.chunks);
-        let mut next = Some(i64::MIN);
-        let mut new = Vec::new();
-        for chunk in old.into_iter().map(Some).chain([None]) {
+        let old_chunks = core::mem::take(&mut self.chunks);
+        let mut gap_start = Some(i64::MIN);
+        let mut new_chunks = Vec::new();
+        for chunk in old_chunks.into_iter().map(Some).chain([None]) {
             let row_id_range = chunk.as_ref().map(|chunk| chunk.row_id_range());
-            let gap = next.into_iter().flat_map(|next| rows.range(next..)).map(|(_, row)| row);
+            let gap = gap_start
+                .into_iter()
+                .flat_map(|gap_start| rows.range(gap_start..))
+                .map(|(_, row)| row);
             let mut gap = gap.take_while(|row| {
                 row_id_range.is_none_or(|(first, _)| super::store::row_id(row) < first)
             });
@@ -115,12 +118,12 @@ impl ChunkCache {
                 if rows.is_empty() {
                     break;
                 }
-                new.push(Rc::new(Chunk { rows, columns: Vec::new() }));
+                new_chunks.push(Rc::new(Chunk { rows, columns: Vec::new() }));
             }
-            next = row_id_range.and_then(|(_, last)| last.checked_add(1));
-            new.extend(chunk);
+            gap_start = row_id_range.and_then(|(_, last)| last.checked_add(1));
+            new_chunks.extend(chunk);
         }
-        self.chunks = new;
+        self.chunks = new_chunks;
         self.is_complete = true;
     }
 }

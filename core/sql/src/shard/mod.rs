@@ -17,7 +17,9 @@ pub use read_view::{ReadView, TableReadView};
 pub use sharding::{Sharding, ShardingRule, Subpartitioning};
 pub use store::{ShardStore, TablePartition};
 pub use vendor_hash::VendorHash;
-pub use wire::{CommitSeq, GcWatermark, TxnId, RecheckRows, ShardRequest, ShardResponse, Snapshot, TxnContext};
+pub use wire::{
+    CommitSeq, GcWatermark, RecheckRows, ShardRequest, ShardResponse, Snapshot, TxnContext, TxnId,
+};
 
 use super::executor::PhysicalExpr;
 use alloc::vec::Vec;
@@ -26,7 +28,10 @@ use alloc::vec::Vec;
 pub enum AccessPath {
     FullScan,
     /// Scans ranges of the index at this position.
-    Index(usize, Vec<IndexRange>),
+    Index {
+        index: usize,
+        ranges: Vec<IndexRange>,
+    },
     /// Probes an index with the keys produced by an earlier stage.
     Batch {
         index: usize,
@@ -40,7 +45,7 @@ pub enum AccessPath {
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct IndexRange {
     /// Values of the leading columns.
-    pub equal: Vec<PhysicalExpr>,
+    pub prefix: Vec<PhysicalExpr>,
     /// Inclusive lower bound; empty if unbounded.
     pub low: Vec<PhysicalExpr>,
     /// Inclusive upper bound; empty if unbounded.

@@ -7,7 +7,9 @@
 
 use super::read_view::{Overlays, RowOverrides};
 use super::store::TablePartition;
-use super::{GcWatermark, ShardRequest, ShardResponse, ShardStore, Snapshot, TxnContext, CommitSeq, TxnId};
+use super::{
+    CommitSeq, GcWatermark, ShardRequest, ShardResponse, ShardStore, Snapshot, TxnContext, TxnId,
+};
 use crate::SqlState;
 use crate::error::{SqlError, SqlResult};
 use crate::value::{Row, Value};
@@ -43,7 +45,7 @@ pub struct ShardTxn {
 /// A row's version before `commit_seq`; `row` is `None` if that commit inserted it.
 #[derive(Clone, Debug)]
 struct UndoRecord {
-    commit: CommitSeq,
+    commit_seq: CommitSeq,
     table: Rc<str>,
     row_id: i64,
     row: Option<Row>,
@@ -69,11 +71,11 @@ impl Snapshot {
 
 impl MvccState {
     fn collect_garbage(&mut self, watermark: GcWatermark) {
-        self.min_active_txn = self.min_active_txn.max(watermark.transaction);
+        self.min_active_txn = self.min_active_txn.max(watermark.min_active_txn);
         let min_active_txn = self.min_active_txn;
         self.active.retain(|txn| txn.txn_id >= min_active_txn);
         self.finished.retain(|txn_id| *txn_id >= min_active_txn);
-        self.undo_log.retain(|undo| undo.commit > watermark.commit);
+        self.undo_log.retain(|undo| undo.commit_seq > watermark.commit_horizon);
     }
 
     fn is_finished(&self, txn_id: TxnId) -> bool {
@@ -92,7 +94,8 @@ impl MvccState {
             intents.binary_search_by(|intent| intent.write_id.cmp(write_id)).is_ok()
         };
         if !write_ids.iter().all(is_known) {
-            return Err(SqlError::new(SqlState::TransactionRollback, INTENTS_LOST_MESSAGE).hint("retry the transaction"));
+            return Err(SqlError::new(SqlState::TransactionRollback, INTENTS_LOST_MESSAGE)
+                .hint("retry the transaction"));
         }
         Ok(intents.iter().filter(|it| write_ids.binary_search(&it.write_id).is_ok()))
     }
@@ -130,36 +133,39 @@ impl ShardStore {
         request: &ShardRequest,
     ) -> (ShardResponse, u64) {
         self.transactions.collect_garbage(context.watermark);
-        if let ShardRequest::Run(step, _) = request {
-            self.materialize_chunks(step);
+        if let ShardRequest::Run { fragment, .. } = request {
+            self.materialize_chunks(fragment);
         }
-        let (mut work, transactions) = (request.rows(), &self.transactions);
-        let done = if transactions.is_finished(context.transaction) {
+        let (mut rows_processed, transactions) = (request.rows(), &self.transactions);
+        let result = if transactions.is_finished(context.txn_id) {
             Err(SqlError::new(SqlState::NoActiveSqlTransaction, "transaction has already finished"))
         } else {
             match request {
-                ShardRequest::Run(step, inputs) => {
+                ShardRequest::Run { fragment, inputs } => {
                     self.overlays(context, false).and_then(|overlays| {
-                        let (response, done) = self.run(step, inputs, Some(&overlays));
-                        work = done;
+                        let (response, rows_scanned) = self.run(fragment, inputs, Some(&overlays));
+                        rows_processed = rows_scanned;
                         response
                     })
                 }
-                ShardRequest::Probe(table, index, keys) => self
+                ShardRequest::Probe { table, index, keys } => self
                     .overlays(context, true)
-                    .and_then(|overlays| self.find(table, (*index, keys), Some(&overlays)))
+                    .and_then(|overlays| self.probe_index(table, (*index, keys), Some(&overlays)))
                     .map(ShardResponse::Rows),
-                ShardRequest::Write(table, deleted, inserted) => {
+                ShardRequest::Write { table, deleted, inserted } => {
                     self.write(context, table, deleted, inserted).map(|()| ShardResponse::Done)
                 }
                 ShardRequest::DefineTable(_)
                 | ShardRequest::DropTable(_)
                 | ShardRequest::InTransaction(..)
-                | ShardRequest::Prepare(..)
-                | ShardRequest::Commit(..) => Err(SqlError::new(SqlState::InternalError, "request is not allowed inside a transaction")),
+                | ShardRequest::Prepare { .. }
+                | ShardRequest::Commit { .. } => Err(SqlError::new(
+                    SqlState::InternalError,
+                    "request is not allowed inside a transaction",
+                )),
             }
         };
-        (done.unwrap_or_else(ShardResponse::Failed), work)
+        (result.unwrap_or_else(ShardResponse::Failed), rows_processed)
     }
 
     /// Builds a transaction's view: undo records for its snapshot (skipped if `read_latest`), then its
@@ -167,8 +173,8 @@ impl ShardStore {
     fn overlays(&self, context: &TxnContext, read_latest: bool) -> SqlResult<Overlays> {
         let mut overrides: BTreeMap<Rc<str>, RowOverrides> = BTreeMap::new();
         if !read_latest {
-            let unseen = |undo: &&UndoRecord| !context.snapshot.sees(undo.commit);
-            for undo in self.transactions.undo_log.iter().rev().filter(unseen) {
+            let is_invisible = |undo: &&UndoRecord| !context.snapshot.sees(undo.commit_seq);
+            for undo in self.transactions.undo_log.iter().rev().filter(is_invisible) {
                 let table_overrides = overrides.entry(Rc::clone(&undo.table)).or_default();
                 table_overrides.insert(undo.row_id, undo.row.clone());
             }
@@ -180,7 +186,7 @@ impl ShardStore {
                 }
             }
         }
-        for intent in self.transactions.live_intents(context.transaction, &context.write_ids)? {
+        for intent in self.transactions.live_intents(context.txn_id, &context.write_ids)? {
             let table_overrides = overrides.entry(Rc::clone(&intent.table)).or_default();
             table_overrides.insert(intent.row_id, intent.row.clone());
         }
@@ -204,7 +210,7 @@ impl ShardStore {
         inserted: &[Row],
     ) -> SqlResult<()> {
         let write_id = context.next_write_id;
-        let txn = self.transactions.active.iter().find(|it| it.txn_id == context.transaction);
+        let txn = self.transactions.active.iter().find(|it| it.txn_id == context.txn_id);
         if txn.and_then(|it| it.intents.last()).is_some_and(|last| last.write_id >= write_id) {
             // A retransmission, or a delayed write that has since been rolled back.
             return Ok(());
@@ -214,23 +220,24 @@ impl ShardStore {
             let table = Rc::clone(&name);
             WriteIntent { write_id, table, row_id: id, row }
         };
-        let mut new: Vec<WriteIntent> = deleted.iter().map(|id| intent(*id, None)).collect();
-        for (at, row) in inserted.iter().enumerate() {
-            super::store::report_write_progress(self.budget, at)?;
-            new.push(intent(super::store::row_id(row), Some(Rc::clone(row))));
+        let mut new_intents: Vec<WriteIntent> =
+            deleted.iter().map(|id| intent(*id, None)).collect();
+        for (position, row) in inserted.iter().enumerate() {
+            super::store::report_write_progress(self.budget, position)?;
+            new_intents.push(intent(super::store::row_id(row), Some(Rc::clone(row))));
         }
-        self.check_unique(context, table, &new, inserted)?;
+        self.check_unique(context, table, &new_intents, inserted)?;
         let transactions = &mut self.transactions;
-        let slot = transactions.active.iter().position(|it| it.txn_id == context.transaction);
+        let slot = transactions.active.iter().position(|it| it.txn_id == context.txn_id);
         let slot = slot.unwrap_or_else(|| {
-            let id = context.transaction;
+            let id = context.txn_id;
             transactions.active.push(ShardTxn { txn_id: id, intents: Vec::new(), prepared: false });
             transactions.active.len() - 1
         });
         let txn = &mut transactions.active[slot];
         // Drop rolled-back intents.
         txn.intents.retain(|intent| context.write_ids.binary_search(&intent.write_id).is_ok());
-        txn.intents.append(&mut new);
+        txn.intents.append(&mut new_intents);
         Ok(())
     }
 
@@ -238,7 +245,7 @@ impl ShardStore {
         &self,
         context: &TxnContext,
         name: &str,
-        new: &[WriteIntent],
+        new_intents: &[WriteIntent],
         inserted: &[Row],
     ) -> SqlResult<()> {
         let table = Rc::clone(self.require_partition(name)?.table());
@@ -246,14 +253,13 @@ impl ShardStore {
             return Ok(());
         }
         let mut overrides = RowOverrides::new();
-        let own_intents =
-            self.transactions.live_intents(context.transaction, &context.write_ids)?;
-        for intent in own_intents.filter(|intent| &*intent.table == name).chain(new) {
+        let own_intents = self.transactions.live_intents(context.txn_id, &context.write_ids)?;
+        for intent in own_intents.filter(|intent| &*intent.table == name).chain(new_intents) {
             overrides.insert(intent.row_id, intent.row.clone());
         }
         let mut overlays = Overlays::default();
         overlays.insert(&table, &overrides);
-        for (at, index) in
+        for (index_position, index) in
             table.indexes.iter().enumerate().filter(|(_, index)| index.is_checked_locally())
         {
             for (position, row) in inserted.iter().enumerate() {
@@ -264,7 +270,7 @@ impl ShardStore {
                     continue;
                 }
                 let keys = core::slice::from_ref(&key);
-                if self.find(name, (at, keys), Some(&overlays))?.len() > 1 {
+                if self.probe_index(name, (index_position, keys), Some(&overlays))?.len() > 1 {
                     return Err(table.unique_violation(index, &key));
                 }
             }
@@ -275,7 +281,10 @@ impl ShardStore {
     /// Votes to commit if all listed writes are present, and discards any others.
     pub(super) fn prepare(&mut self, txn_id: TxnId, write_ids: &[u32]) -> SqlResult<()> {
         if self.transactions.is_finished(txn_id) {
-            return Err(SqlError::new(SqlState::NoActiveSqlTransaction, "transaction has already finished"));
+            return Err(SqlError::new(
+                SqlState::NoActiveSqlTransaction,
+                "transaction has already finished",
+            ));
         }
         self.transactions.live_intents(txn_id, write_ids).map(drop)?;
         if let Some(txn) = self.transactions.active.iter_mut().find(|it| it.txn_id == txn_id) {
@@ -289,22 +298,22 @@ impl ShardStore {
     pub(super) fn commit(
         &mut self,
         txn_id: TxnId,
-        commit: CommitSeq,
+        commit_seq: CommitSeq,
         watermark: GcWatermark,
     ) -> SqlResult<()> {
         let slot = self.transactions.active.iter().position(|it| it.txn_id == txn_id);
         if let Some(slot) = slot.filter(|slot| self.transactions.active[*slot].prepared) {
             let txn = self.transactions.active.remove(slot);
-            let mut last: BTreeMap<Rc<str>, RowOverrides> = BTreeMap::new();
+            let mut final_versions: BTreeMap<Rc<str>, RowOverrides> = BTreeMap::new();
             for intent in txn.intents {
-                last.entry(intent.table).or_default().insert(intent.row_id, intent.row);
+                final_versions.entry(intent.table).or_default().insert(intent.row_id, intent.row);
             }
-            for (table, rows) in last.iter() {
+            for (table, rows) in final_versions.iter() {
                 let partition = self.require_partition_mut(table)?;
                 let before_images = partition.replace(rows);
                 let before_images = before_images.into_iter().map(|(row_id, row)| {
                     let table = Rc::clone(table);
-                    UndoRecord { commit, table, row_id, row }
+                    UndoRecord { commit_seq, table, row_id, row }
                 });
                 self.transactions.undo_log.extend(before_images);
             }
@@ -320,7 +329,8 @@ impl ShardTxn {
     #[must_use]
     pub fn bytes(&self) -> u64 {
         let rows = self.intents.iter().map(|intent| {
-            INTENT_HEADER_BYTES + intent.row.iter().flat_map(|row| row.iter()).map(Value::size_bytes).sum::<u64>()
+            INTENT_HEADER_BYTES
+                + intent.row.iter().flat_map(|row| row.iter()).map(Value::size_bytes).sum::<u64>()
         });
         rows.sum()
     }

@@ -77,8 +77,8 @@ fn merge_scan<'r, K: Ord + 'r>(
 ) -> SqlResult<RowFlow> {
     let mut overlaid = overlaid.peekable();
     for (key, row) in base.filter(|(_, row)| !hidden.contains(&row_id(row))) {
-        while let Some((_, first)) = overlaid.next_if(|(other, _)| *other < key) {
-            if visit(first)? == RowFlow::Stop {
+        while let Some((_, overlay_row)) = overlaid.next_if(|(overlay_key, _)| *overlay_key < key) {
+            if visit(overlay_row)? == RowFlow::Stop {
                 return Ok(RowFlow::Stop);
             }
         }
@@ -130,14 +130,14 @@ impl<'s> TableReadView<'s> {
     pub fn scan_index(
         &self,
         index: usize,
-        equal: &[Value],
+        prefix: &[Value],
         low: Option<&Value>,
         high: Option<&Value>,
         visit: RowVisitor<'_>,
     ) -> SqlResult<RowFlow> {
-        let base = self.partition.index_range(index, equal, low, high)?;
+        let base = self.partition.index_range(index, prefix, low, high)?;
         if let Some(overlay) = self.overlay {
-            let overlaid = overlay.partition.index_range(index, equal, low, high)?;
+            let overlaid = overlay.partition.index_range(index, prefix, low, high)?;
             return merge_scan(base, overlaid, &overlay.hidden, visit);
         }
         for (_, row) in base {

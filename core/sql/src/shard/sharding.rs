@@ -42,23 +42,24 @@ pub struct Subpartitioning {
     /// Chooses the partition.
     pub outer: ShardingRule,
     /// Number of key columns used by `outer`.
-    pub width: usize,
+    pub outer_column_count: usize,
     /// Chooses the shard within the partition.
     pub inner: ShardingRule,
     /// Target number of shards per partition.
-    pub count: usize,
+    pub shards_per_partition: usize,
 }
 
 impl Subpartitioning {
     #[must_use]
     pub fn partition_count(&self, shards: usize) -> usize {
-        (shards / self.count.max(1)).max(1)
+        (shards / self.shards_per_partition.max(1)).max(1)
     }
 
     /// The shards of a partition. Leftover shards make some partitions larger.
     #[must_use]
-    pub fn partition_shards(&self, at: usize, shards: usize) -> Range<usize> {
-        at * shards / self.partition_count(shards)..(at + 1) * shards / self.partition_count(shards)
+    pub fn partition_shards(&self, partition: usize, shards: usize) -> Range<usize> {
+        partition * shards / self.partition_count(shards)
+            ..(partition + 1) * shards / self.partition_count(shards)
     }
 }
 
@@ -71,9 +72,9 @@ impl Sharding {
     /// The shard of a row.
     #[must_use]
     pub fn shard(&self, row: &[Value], shards: usize) -> usize {
-        let value = |at: &usize| row.get(*at).cloned().unwrap_or(Value::Null);
+        let value = |position: &usize| row.get(*position).cloned().unwrap_or(Value::Null);
         match &*self.columns {
-            [at] => self.rule.shard(&[value(at)], shards),
+            [position] => self.rule.shard(&[value(position)], shards),
             columns => self.rule.shard(&columns.iter().map(value).collect::<Vec<_>>(), shards),
         }
     }
@@ -81,7 +82,7 @@ impl Sharding {
     /// Selects the shard key from a plan's column IDs for the table.
     #[must_use]
     pub fn key(&self, ids: &[u32]) -> Vec<u32> {
-        self.columns.iter().map(|at| ids[*at]).collect()
+        self.columns.iter().map(|position| ids[*position]).collect()
     }
 }
 
@@ -97,11 +98,11 @@ impl ShardingRule {
     /// Builds a ring. Adding a shard moves keys only to the new shard.
     #[must_use]
     pub fn ring(shards: usize) -> Self {
-        let points =
-            (0..shards as u64 * VNODES_PER_SHARD).map(|at| (mix(!at), at / VNODES_PER_SHARD));
-        let mut points: Vec<(u64, u64)> = points.collect();
-        points.sort();
-        Self::Ring(points.into())
+        let tokens = (0..shards as u64 * VNODES_PER_SHARD)
+            .map(|vnode| (mix(!vnode), vnode / VNODES_PER_SHARD));
+        let mut tokens: Vec<(u64, u64)> = tokens.collect();
+        tokens.sort();
+        Self::Ring(tokens.into())
     }
 
     /// The shard of a key; 0 for a reference table.
@@ -114,18 +115,22 @@ impl ShardingRule {
                 let bucket = (u128::from(hash_key(key)) * shards as u128) >> 64;
                 bucket as usize
             }
-            Self::Vendor(vendor, kind) => vendor.shard(*kind, value, shards as u64) as usize,
-            Self::Ring(points) => {
+            Self::Vendor(vendor, key_type) => {
+                vendor.shard(*key_type, value, shards as u64) as usize
+            }
+            Self::Ring(tokens) => {
                 let hash = hash_key(key);
-                let next = points.get(points.partition_point(|(token, _)| *token < hash));
-                next.or(points.first()).map_or(0, |(_, shard)| *shard as usize % shards)
+                let next = tokens.get(tokens.partition_point(|(token, _)| *token < hash));
+                next.or(tokens.first()).map_or(0, |(_, shard)| *shard as usize % shards)
             }
             Self::Range(bounds) => bounds.partition_point(|bound| **bound <= *key) % shards,
-            Self::Subpartitioned(sub) => {
-                let (outer, inner) = key.split_at(sub.width.min(key.len()));
-                let partition_shards = sub
-                    .partition_shards(sub.outer.shard(outer, sub.partition_count(shards)), shards);
-                partition_shards.start + sub.inner.shard(inner, partition_shards.len())
+            Self::Subpartitioned(levels) => {
+                let (outer, inner) = key.split_at(levels.outer_column_count.min(key.len()));
+                let partition_shards = levels.partition_shards(
+                    levels.outer.shard(outer, levels.partition_count(shards)),
+                    shards,
+                );
+                partition_shards.start + levels.inner.shard(inner, partition_shards.len())
             }
             Self::List(lists) => {
                 lists.iter().position(|it| it.contains(value)).unwrap_or(lists.len()) % shards
@@ -151,9 +156,9 @@ impl ShardingRule {
         if first > last {
             return Vec::new();
         }
-        let mut found = alloc::vec![false; shards];
-        (first..=last).take(shards).for_each(|range| found[range % shards] = true);
-        (0..shards).filter(|shard| found[*shard]).collect()
+        let mut is_selected = alloc::vec![false; shards];
+        (first..=last).take(shards).for_each(|range| is_selected[range % shards] = true);
+        (0..shards).filter(|shard| is_selected[*shard]).collect()
     }
 
     /// The SHARD BY keyword.
@@ -164,7 +169,7 @@ impl ShardingRule {
             Self::Ring(_) => "RING",
             Self::Range(_) => "RANGE",
             Self::List(_) => "LIST",
-            Self::Subpartitioned(sub) => sub.outer.keyword(),
+            Self::Subpartitioned(levels) => levels.outer.keyword(),
             Self::Reference => "REFERENCE",
         }
     }

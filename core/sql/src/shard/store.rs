@@ -73,8 +73,8 @@ impl ShardStore {
 
     /// Handles a request and also returns the number of rows processed.
     pub fn handle_metered(&mut self, request: &ShardRequest) -> (ShardResponse, u64) {
-        let (mut work, watch) = (request.rows(), self.budget);
-        let done = match request {
+        let (mut rows_processed, budget) = (request.rows(), self.budget);
+        let result = match request {
             ShardRequest::DefineTable(table) => {
                 let partition = self
                     .partitions
@@ -87,30 +87,30 @@ impl ShardStore {
                 self.partitions.remove(table);
                 Ok(ShardResponse::Done)
             }
-            ShardRequest::Run(step, inputs) => {
-                self.materialize_chunks(step);
-                let (response, done) = self.run(step, inputs, None);
-                work = done;
+            ShardRequest::Run { fragment, inputs } => {
+                self.materialize_chunks(fragment);
+                let (response, rows_scanned) = self.run(fragment, inputs, None);
+                rows_processed = rows_scanned;
                 response
             }
-            ShardRequest::Probe(table, index, keys) => {
-                self.find(table, (*index, keys), None).map(ShardResponse::Rows)
+            ShardRequest::Probe { table, index, keys } => {
+                self.probe_index(table, (*index, keys), None).map(ShardResponse::Rows)
             }
-            ShardRequest::Write(table, deleted, inserted) => self
+            ShardRequest::Write { table, deleted, inserted } => self
                 .require_partition_mut(table)
-                .and_then(|partition| partition.apply_write(deleted, inserted, watch))
+                .and_then(|partition| partition.apply_write(deleted, inserted, budget))
                 .map(|()| ShardResponse::Done),
             ShardRequest::InTransaction(context, request) => {
                 return self.handle_in_transaction(context, request);
             }
-            ShardRequest::Prepare(txn_id, write_ids) => {
+            ShardRequest::Prepare { txn_id, write_ids } => {
                 self.prepare(*txn_id, write_ids).map(|()| ShardResponse::Done)
             }
-            ShardRequest::Commit(txn_id, commit, watermark) => {
+            ShardRequest::Commit { txn_id, commit_seq: commit, watermark } => {
                 self.commit(*txn_id, *commit, *watermark).map(|()| ShardResponse::Done)
             }
         };
-        (done.unwrap_or_else(ShardResponse::Failed), work)
+        (result.unwrap_or_else(ShardResponse::Failed), rows_processed)
     }
 
     pub fn partitions(&self) -> impl Iterator<Item = (&str, &TablePartition)> {
@@ -118,11 +118,11 @@ impl ShardStore {
     }
 
     /// Builds the column vectors that a plan fragment scans.
-    pub(super) fn materialize_chunks(&mut self, step: &PhysicalPlan) {
+    pub(super) fn materialize_chunks(&mut self, fragment: &PhysicalPlan) {
         if self.row_at_a_time {
             return;
         }
-        visit_scanned_columns(step, None, &mut |table, columns| {
+        visit_scanned_columns(fragment, None, &mut |table, columns| {
             if let Ok(partition) = self.require_partition_mut(table) {
                 partition.chunks.materialize(&partition.rows, columns);
             }
@@ -132,34 +132,34 @@ impl ShardStore {
     /// Executes a plan fragment and also returns the number of rows processed.
     pub(super) fn run(
         &self,
-        step: &PhysicalPlan,
+        fragment: &PhysicalPlan,
         inputs: &[(usize, Rc<StageOutput>)],
         overlays: Option<&Overlays>,
     ) -> (SqlResult<ShardResponse>, u64) {
-        let last = inputs.iter().map(|(stage, _)| stage + 1).max().unwrap_or(0);
-        let mut stages = vec![None; last];
+        let stage_count = inputs.iter().map(|(stage, _)| stage + 1).max().unwrap_or(0);
+        let mut stages = vec![None; stage_count];
         for (stage, rows) in inputs {
             stages[*stage] = Some(Rc::clone(rows));
         }
-        let meter = ResourceMeter::new(self.work_limit).with_watch(self.budget);
-        let run = Executor {
+        let meter = ResourceMeter::new(self.work_limit).with_budget(self.budget);
+        let executor = Executor {
             dialect: self.dialect,
             store: Some(ReadView { store: self, overlays }),
             stage_outputs: &stages,
             outer: None,
             meter: &meter,
         };
-        let response = match step {
+        let response = match fragment {
             PhysicalPlan::Aggregate(group) if group.mode == AggregateMode::PartialBlock => {
-                run.aggregate_to_block(group).map(ShardResponse::Groups)
+                executor.aggregate_to_block(group).map(ShardResponse::Groups)
             }
-            _ => run.collect_rows(step).map(ShardResponse::Rows),
+            _ => executor.collect_rows(fragment).map(ShardResponse::Rows),
         };
         (response, meter.rows_processed())
     }
 
     /// Looks up each key in an index.
-    pub(super) fn find(
+    pub(super) fn probe_index(
         &self,
         table: &str,
         (index, keys): (usize, &[Row]),
@@ -207,26 +207,33 @@ impl ShardStore {
 }
 
 /// Reports progress after each full batch of written rows.
-pub(super) fn report_write_progress(watch: BudgetRef, at: usize) -> SqlResult<()> {
+pub(super) fn report_write_progress(budget: BudgetRef, position: usize) -> SqlResult<()> {
     const BATCH_ROWS: usize = 256;
     /// The cost of writing a row, in rows read.
     const WRITE_COST: usize = 16;
-    if (at + 1).is_multiple_of(BATCH_ROWS) { report_progress(watch, (BATCH_ROWS * WRITE_COST) as u64) } else { Ok(()) }
+    if (position + 1).is_multiple_of(BATCH_ROWS) {
+        report_progress(budget, (BATCH_ROWS * WRITE_COST) as u64)
+    } else {
+        Ok(())
+    }
 }
 
 fn unknown_table(table: &str) -> SqlError {
-    SqlError::new(SqlState::UndefinedTable, format!("relation \"{table}\" does not exist on this shard"))
+    SqlError::new(
+        SqlState::UndefinedTable,
+        format!("relation \"{table}\" does not exist on this shard"),
+    )
 }
 
 fn index_key(index: &Index, row: &Row) -> IndexKey {
     let mut key = IndexKey::with_capacity(index.columns.len() + 1);
-    key.extend(index.columns.iter().map(|at| row[*at].clone()));
+    key.extend(index.columns.iter().map(|position| row[*position].clone()));
     key.extend(row.last().cloned());
     key
 }
 
 /// The size of a row without its ID.
-fn bytes(row: &Row) -> u64 {
+fn row_bytes(row: &Row) -> u64 {
     row.iter().rev().skip(1).map(Value::size_bytes).sum()
 }
 
@@ -252,7 +259,7 @@ impl TablePartition {
 
     /// Returns the columnar chunks if they cover every row.
     pub(super) fn chunks(&self) -> Option<&[Rc<Chunk>]> {
-        self.chunks.all()
+        self.chunks.complete_chunks()
     }
 
     pub(super) fn table(&self) -> &Rc<Table> {
@@ -282,7 +289,7 @@ impl TablePartition {
     fn set_schema(&mut self, table: Rc<Table>) {
         let indexes = table.indexes.iter().map(|index| {
             let old = self.table.indexes.iter().position(|it| it == index);
-            if let Some(old) = old.and_then(|at| self.indexes.get_mut(at)) {
+            if let Some(old) = old.and_then(|position| self.indexes.get_mut(position)) {
                 return core::mem::take(old);
             }
             let mut rows = BTreeMap::new();
@@ -300,17 +307,20 @@ impl TablePartition {
     pub(super) fn index_range<'p>(
         &'p self,
         index: usize,
-        equal: &'p [Value],
+        prefix: &'p [Value],
         low: Option<&Value>,
         high: Option<&'p Value>,
     ) -> SqlResult<impl Iterator<Item = (&'p IndexKey, &'p Row)> + use<'p>> {
         let Some(rows) = self.indexes.get(index) else {
-            return Err(SqlError::new(SqlState::InternalError, format!("table \"{}\" has no index at position {index}", self.table.name)));
+            return Err(SqlError::new(
+                SqlState::InternalError,
+                format!("table \"{}\" has no index at position {index}", self.table.name),
+            ));
         };
-        let from: IndexKey = equal.iter().chain(low).cloned().collect();
-        Ok(rows.range(from..).take_while(move |(key, _)| {
-            key.starts_with(equal)
-                && high.is_none_or(|high| key.get(equal.len()).is_some_and(|it| it <= high))
+        let start_key: IndexKey = prefix.iter().chain(low).cloned().collect();
+        Ok(rows.range(start_key..).take_while(move |(key, _)| {
+            key.starts_with(prefix)
+                && high.is_none_or(|high| key.get(prefix.len()).is_some_and(|it| it <= high))
         }))
     }
 
@@ -319,13 +329,15 @@ impl TablePartition {
         &mut self,
         deleted: &[i64],
         inserted: &[Row],
-        watch: BudgetRef,
+        budget: BudgetRef,
     ) -> SqlResult<()> {
         let old: Vec<Row> = deleted.iter().filter_map(|it| self.rows.get(it).cloned()).collect();
         old.iter().for_each(|row| self.remove(row));
-        for (at, row) in inserted.iter().enumerate() {
-            if let Err(error) = report_write_progress(watch, at).and_then(|()| self.insert(row)) {
-                inserted[..at].iter().for_each(|row| self.remove(row));
+        for (position, row) in inserted.iter().enumerate() {
+            if let Err(error) =
+                report_write_progress(budget, position).and_then(|()| self.insert(row))
+            {
+                inserted[..position].iter().for_each(|row| self.remove(row));
                 for row in &old {
                     self.insert(row)?;
                 }
@@ -337,7 +349,7 @@ impl TablePartition {
 
     fn remove(&mut self, row: &Row) {
         self.chunks.invalidate(row_id(row));
-        self.bytes -= self.rows.remove(&row_id(row)).as_ref().map_or(0, bytes);
+        self.bytes -= self.rows.remove(&row_id(row)).as_ref().map_or(0, row_bytes);
         for (index, rows) in self.table.indexes.iter().zip(&mut self.indexes) {
             rows.remove(&index_key(index, row));
         }
@@ -352,8 +364,8 @@ impl TablePartition {
     /// Inserts without checking uniqueness.
     pub(super) fn put(&mut self, row: &Row) {
         self.chunks.invalidate(row_id(row));
-        self.bytes += bytes(row);
-        self.bytes -= self.rows.insert(row_id(row), Rc::clone(row)).as_ref().map_or(0, bytes);
+        self.bytes += row_bytes(row);
+        self.bytes -= self.rows.insert(row_id(row), Rc::clone(row)).as_ref().map_or(0, row_bytes);
         for (index, rows) in self.table.indexes.iter().zip(&mut self.indexes) {
             if index.includes_row(row) {
                 rows.insert(index_key(index, row), Rc::clone(row));
@@ -363,17 +375,21 @@ impl TablePartition {
 
     fn insert(&mut self, row: &Row) -> SqlResult<()> {
         if self.rows.contains_key(&row_id(row)) {
-            let message = format!("duplicate key value: row ID {} already exists in table \"{}\"", row_id(row), self.table.name);
+            let message = format!(
+                "duplicate key value: row ID {} already exists in table \"{}\"",
+                row_id(row),
+                self.table.name
+            );
             return Err(SqlError::new(SqlState::UniqueViolation, message));
         }
-        for (at, index) in
+        for (position, index) in
             self.table.indexes.iter().enumerate().filter(|(_, it)| it.is_checked_locally())
         {
             let mut key = index_key(index, row);
             key.pop();
             // NULL keys never conflict.
             let can_conflict = index.includes_row(row) && !key.iter().any(Value::is_null);
-            if can_conflict && self.index_range(at, &key, None, None)?.next().is_some() {
+            if can_conflict && self.index_range(position, &key, None, None)?.next().is_some() {
                 return Err(self.table.unique_violation(index, &key));
             }
         }

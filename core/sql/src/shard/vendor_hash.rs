@@ -61,21 +61,21 @@ impl VendorHash {
     }
 
     /// Returns the key's shard. Citus and most vindexes reject NULL, but it is accepted here.
-    pub(super) fn shard(self, kind: Type, key: &Value, shards: u64) -> u64 {
+    pub(super) fn shard(self, key_type: Type, key: &Value, shards: u64) -> u64 {
         // Cast so that 5.0 routes like 5. A value that cannot be cast matches no key.
-        let key = cast(key, kind, Dialect::Postgres).unwrap_or(Value::Null);
-        let id = match (self, &key) {
+        let key = cast(key, key_type, Dialect::Postgres).unwrap_or(Value::Null);
+        let keyspace_id = match (self, &key) {
             (Self::VitessXxhash, Value::Bytes(bytes)) => xxh64(bytes, 0).swap_bytes(),
             (Self::VitessXxhash, _) => {
                 xxh64(key.to_text(Dialect::Postgres).as_bytes(), 0).swap_bytes()
             }
             (_, Value::Null) => 0,
             (Self::Citus, _) => {
-                let token = postgres_hash(&key, kind, 0) as u32 ^ (1 << 31);
+                let token = postgres_hash(&key, key_type, 0) as u32 ^ (1 << 31);
                 return (u64::from(token) / ((1 << 32) / shards).max(1)).min(shards - 1);
             }
             (Self::Postgres, _) => {
-                return postgres_hash(&key, kind, PARTITION_SEED)
+                return postgres_hash(&key, key_type, PARTITION_SEED)
                     .wrapping_add(HASH_COMBINE_CONSTANT)
                     % shards;
             }
@@ -86,7 +86,7 @@ impl VendorHash {
         };
         // Key ranges end at whole bytes of the keyspace id: three shards are -55, 55-aa and aa-.
         let bits = if shards <= 256 { 8 } else { 16 };
-        (((id >> (64 - bits)) + 1) * shards - 1) >> bits
+        (((keyspace_id >> (64 - bits)) + 1) * shards - 1) >> bits
     }
 }
 
@@ -98,14 +98,14 @@ fn vitess_hash(key: i64) -> u64 {
 }
 
 /// PostgreSQL's 64-bit hash of a value. With the seed 0, its low half is the 32-bit hash.
-fn postgres_hash(key: &Value, kind: Type, seed: u64) -> u64 {
+fn postgres_hash(key: &Value, key_type: Type, seed: u64) -> u64 {
     match key {
         Value::Integer(number) | Value::Timestamp(number) | Value::TimestampTz(number) => {
             let folded = number ^ (number >> 32) ^ (number >> 63);
             lookup3(&(folded as u32).to_le_bytes(), seed)
         }
         Value::Date(day) => lookup3(&day.to_le_bytes(), seed),
-        Value::Text(text) if kind == Type::Uuid => {
+        Value::Text(text) if key_type == Type::Uuid => {
             lookup3(&decode_hex(&text.replace('-', "")).unwrap_or_default(), seed)
         }
         Value::Text(text) => lookup3(text.as_bytes(), seed),
@@ -121,8 +121,8 @@ fn lookup3(bytes: &[u8], seed: u64) -> u64 {
     };
     let words = |block: &[u8]| {
         let mut words = [0; 3];
-        for (at, byte) in block.iter().enumerate() {
-            words[at / 4] |= u32::from(*byte) << (at % 4 * 8);
+        for (offset, byte) in block.iter().enumerate() {
+            words[offset / 4] |= u32::from(*byte) << (offset % 4 * 8);
         }
         words
     };

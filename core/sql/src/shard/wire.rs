@@ -48,17 +48,35 @@ pub enum ShardRequest {
     DefineTable(Rc<Table>),
     DropTable(String),
     /// Executes a plan fragment, given the outputs of earlier stages by stage index.
-    Run(Rc<PhysicalPlan>, Vec<(usize, Rc<StageOutput>)>),
+    Run {
+        fragment: Rc<PhysicalPlan>,
+        inputs: Vec<(usize, Rc<StageOutput>)>,
+    },
     /// Looks up keys in the table's index at this position.
-    Probe(String, usize, Vec<Row>),
+    Probe {
+        table: String,
+        index: usize,
+        keys: Vec<Row>,
+    },
     /// Atomically deletes row IDs and inserts rows. Fails on a local unique violation.
-    Write(String, Vec<i64>, Vec<Row>),
+    Write {
+        table: String,
+        deleted: Vec<i64>,
+        inserted: Vec<Row>,
+    },
     /// Runs the inner request in a transaction.
     InTransaction(Rc<TxnContext>, Box<Self>),
     /// Phase one of two-phase commit. The shard votes yes if it has all the listed writes.
-    Prepare(TxnId, Vec<u32>),
+    Prepare {
+        txn_id: TxnId,
+        write_ids: Vec<u32>,
+    },
     /// Phase two of two-phase commit: applies the prepared writes.
-    Commit(TxnId, CommitSeq, GcWatermark),
+    Commit {
+        txn_id: TxnId,
+        commit_seq: CommitSeq,
+        watermark: GcWatermark,
+    },
 }
 
 /// The set of commits visible to a reader.
@@ -74,9 +92,9 @@ pub struct Snapshot {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct GcWatermark {
     /// All transactions with lower IDs have finished.
-    pub transaction: TxnId,
+    pub min_active_txn: TxnId,
     /// Undo records up to and including this commit can be dropped.
-    pub commit: CommitSeq,
+    pub commit_horizon: CommitSeq,
 }
 
 /// Row IDs by table, for a READ COMMITTED recheck.
@@ -85,7 +103,7 @@ pub type RecheckRows = Option<Rc<[(Rc<str>, Vec<i64>)]>>;
 /// Transaction state sent with each read or write.
 #[derive(Clone, Debug, Default)]
 pub struct TxnContext {
-    pub transaction: TxnId,
+    pub txn_id: TxnId,
     pub snapshot: Snapshot,
     /// The transaction's live writes on this shard; any others were rolled back.
     pub write_ids: Vec<u32>,
@@ -118,7 +136,7 @@ fn row_bytes(row: &[Value]) -> u64 {
     ROW_HEADER_BYTES + row.iter().map(Value::size_bytes).sum::<u64>()
 }
 
-fn bytes(rows: &[Row]) -> u64 {
+fn total_row_bytes(rows: &[Row]) -> u64 {
     rows.iter().map(|row| row_bytes(row)).sum()
 }
 
@@ -127,10 +145,15 @@ impl ShardRequest {
     #[must_use]
     pub fn rows(&self) -> u64 {
         match self {
-            Self::Run(_, inputs) => inputs.iter().map(|(_, it)| it.rows().len() as u64).sum(),
-            Self::Probe(_, _, rows) | Self::Write(_, _, rows) => rows.len() as u64,
+            Self::Run { inputs, .. } => inputs.iter().map(|(_, it)| it.rows().len() as u64).sum(),
+            Self::Probe { keys: rows, .. } | Self::Write { inserted: rows, .. } => {
+                rows.len() as u64
+            }
             Self::InTransaction(_, request) => request.rows(),
-            Self::DefineTable(_) | Self::DropTable(_) | Self::Prepare(..) | Self::Commit(..) => 0,
+            Self::DefineTable(_)
+            | Self::DropTable(_)
+            | Self::Prepare { .. }
+            | Self::Commit { .. } => 0,
         }
     }
 
@@ -139,9 +162,13 @@ impl ShardRequest {
     pub fn bytes(&self) -> u64 {
         HEADER_BYTES
             + match self {
-                Self::Run(_, inputs) => inputs.iter().map(|(_, it)| bytes(it.rows())).sum(),
-                Self::Probe(_, _, rows) => bytes(rows),
-                Self::Write(_, deleted, rows) => ID_BYTES * deleted.len() as u64 + bytes(rows),
+                Self::Run { inputs, .. } => {
+                    inputs.iter().map(|(_, it)| total_row_bytes(it.rows())).sum()
+                }
+                Self::Probe { keys: rows, .. } => total_row_bytes(rows),
+                Self::Write { deleted, inserted: rows, .. } => {
+                    ID_BYTES * deleted.len() as u64 + total_row_bytes(rows)
+                }
                 Self::InTransaction(context, request) => {
                     let in_progress = ID_BYTES * context.snapshot.in_progress.len() as u64;
                     let recheck_rows = context.recheck_rows.iter().flat_map(|it| it.iter());
@@ -153,8 +180,10 @@ impl ShardRequest {
                         + in_progress
                         + recheck_rows;
                 }
-                Self::Prepare(_, write_ids) => ID_BYTES + WRITE_ID_BYTES * write_ids.len() as u64,
-                Self::Commit(..) => COMMIT_BYTES,
+                Self::Prepare { write_ids, .. } => {
+                    ID_BYTES + WRITE_ID_BYTES * write_ids.len() as u64
+                }
+                Self::Commit { .. } => COMMIT_BYTES,
                 Self::DefineTable(_) | Self::DropTable(_) => 0,
             }
     }
@@ -176,7 +205,7 @@ impl ShardResponse {
     pub fn bytes(&self) -> u64 {
         HEADER_BYTES
             + match self {
-                Self::Rows(rows) => bytes(rows),
+                Self::Rows(rows) => total_row_bytes(rows),
                 Self::Groups(block) => block.rows().map(row_bytes).sum(),
                 Self::Done | Self::Failed(_) => 0,
             }

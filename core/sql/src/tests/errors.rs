@@ -3,25 +3,25 @@
 use super::{cluster, query_rows};
 use crate::Dialect;
 
-fn assert_error(text: &str, fragments: &[&str]) {
+fn assert_error(sql: &str, fragments: &[&str]) {
     let mut cluster = cluster(2, Dialect::Postgres);
     assert!(
         cluster
             .run("CREATE TABLE orders (id INTEGER PRIMARY KEY, amount INTEGER, status TEXT)")
             .is_ok()
     );
-    let output = query_rows(&mut cluster, text).concat();
+    let output = query_rows(&mut cluster, sql).concat();
     for fragment in fragments {
-        assert!(output.contains(fragment), "{text}\n{output}\ndoes not contain: {fragment}");
+        assert!(output.contains(fragment), "{sql}\n{output}\ndoes not contain: {fragment}");
     }
 }
 
 #[test]
 fn caret_marks_error_span() {
-    let text = "SELECT id,\n       amuont\nFROM orders";
+    let sql = "SELECT id,\n       amuont\nFROM orders";
     let output = query_rows(
         &mut cluster(1, Dialect::Postgres),
-        &alloc::format!("CREATE TABLE orders (id INTEGER, amount INTEGER); {text}"),
+        &alloc::format!("CREATE TABLE orders (id INTEGER, amount INTEGER); {sql}"),
     );
     assert_eq!(
         output,
@@ -35,21 +35,21 @@ fn caret_marks_error_span() {
 fn errors_have_messages_and_hints() {
     assert_error("SELCT 1", &["expected a statement", "did you mean \"SELECT\"?"]);
     assert_error("SELECT id FORM orders", &["did you mean FROM"]);
-    assert_error("SELECT id FROM ordres", &["relation \"ordres\" does not exist", "did you mean \"orders\"?"]);
-    assert_error("SELECT cuont(*) FROM orders", &["did you mean \"count\"?"]);
-    assert_error("SELECT id FROM orders WHERE amount = 'five'", &["invalid input syntax for type integer: \"five\""]);
     assert_error(
-        "SELECT id FROM orders WHERE status = 5",
-        &["cannot compare text with integer"],
+        "SELECT id FROM ordres",
+        &["relation \"ordres\" does not exist", "did you mean \"orders\"?"],
     );
+    assert_error("SELECT cuont(*) FROM orders", &["did you mean \"count\"?"]);
+    assert_error(
+        "SELECT id FROM orders WHERE amount = 'five'",
+        &["invalid input syntax for type integer: \"five\""],
+    );
+    assert_error("SELECT id FROM orders WHERE status = 5", &["cannot compare text with integer"]);
     assert_error(
         "SELECT id FROM orders WHERE amount",
         &["condition must be type boolean, not type integer"],
     );
-    assert_error(
-        "SELECT id, sum(amount) FROM orders",
-        &["must appear in the GROUP BY clause"],
-    );
+    assert_error("SELECT id, sum(amount) FROM orders", &["must appear in the GROUP BY clause"]);
     assert_error(
         "SELECT id FROM orders WHERE sum(amount) > 5",
         &["not allowed in WHERE", "HAVING"],
@@ -62,6 +62,9 @@ fn errors_have_messages_and_hints() {
         "SELECT (SELECT id FROM orders, generate_series(1, 2) UNION ALL VALUES (1), (2))",
         &["more than one row"],
     );
-    assert_error("INSERT INTO orders VALUES (1, 2, 'a', 4)", &["4 expressions for 3 target columns"]);
+    assert_error(
+        "INSERT INTO orders VALUES (1, 2, 'a', 4)",
+        &["4 expressions for 3 target columns"],
+    );
     assert_error("DROP VIEW orders", &["\"orders\" is not a view", "DROP TABLE"]);
 }

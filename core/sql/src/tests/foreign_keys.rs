@@ -22,7 +22,10 @@ fn violations_are_rejected() {
         ("DELETE FROM customers", "bills_customer_fkey"),
         ("UPDATE customers SET id = 7 WHERE id = 3", "bills_customer_fkey"),
         ("DROP TABLE customers", "cannot drop table \"customers\""),
-        ("CREATE TABLE t (a INT REFERENCES customers (name))", "no unique constraint matching given keys"),
+        (
+            "CREATE TABLE t (a INT REFERENCES customers (name))",
+            "no unique constraint matching given keys",
+        ),
     ];
     for shards in [1, 3] {
         for (label, default_sharding) in DefaultSharding::ALL {

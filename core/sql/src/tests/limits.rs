@@ -6,18 +6,18 @@ use alloc::format;
 use alloc::string::String;
 
 /// Unoptimized builds need several times the 1 MB stack available in the browser.
-fn run_on_large_stack(text: &str) -> String {
-    let text: String = text.into();
-    let run = move || query_rows(&mut cluster(2, Dialect::Postgres), &text).concat();
+fn run_on_large_stack(sql: &str) -> String {
+    let sql: String = sql.into();
+    let run = move || query_rows(&mut cluster(2, Dialect::Postgres), &sql).concat();
     let thread = std::thread::Builder::new().stack_size(16 << 20).spawn(run);
     thread.ok().and_then(|it| it.join().ok()).unwrap_or_else(|| "the query thread panicked".into())
 }
 
 #[test]
-fn long_chains_are_wide_not_deep() {
-    let chain = |part: &str, between: &str, count: usize| {
-        let parts: alloc::vec::Vec<&str> = core::iter::repeat_n(part, count).collect();
-        parts.join(between)
+fn long_operator_chains_do_not_count_as_nesting() {
+    let chain = |operand: &str, separator: &str, count: usize| {
+        let fragments: alloc::vec::Vec<&str> = core::iter::repeat_n(operand, count).collect();
+        fragments.join(separator)
     };
     assert_eq!(run_on_large_stack(&format!("SELECT {}", chain("1", " + ", 20_000))), "20000");
     assert_eq!(
@@ -51,7 +51,7 @@ fn excessive_nesting_is_rejected() {
     assert_eq!(run_on_large_stack(&nested("abs(", "7", ")", 100)), "7");
     assert_eq!(run_on_large_stack(&nested("CASE WHEN true THEN ", "7", " END", 60)), "7");
     assert_eq!(run_on_large_stack(&nested("(SELECT ", "7", ")", 20)), "7");
-    let parts = [
+    let fragments = [
         ("(", ")"),
         ("(1 + ", ")"),
         ("NOT ", ""),
@@ -60,7 +60,7 @@ fn excessive_nesting_is_rejected() {
         ("(SELECT ", ")"),
         ("(SELECT * FROM ", ")"),
     ];
-    for (open, close) in parts {
+    for (open, close) in fragments {
         for count in [300, 5_000, 100_000] {
             let output = run_on_large_stack(&nested(open, "7", close, count));
             assert!(
@@ -79,46 +79,50 @@ fn excessive_nesting_is_rejected() {
 fn view_expansion_is_limited() {
     let mut cluster = cluster(2, Dialect::Postgres);
     assert!(cluster.run("CREATE TABLE t (a INTEGER); CREATE VIEW v0 AS SELECT * FROM t").is_ok());
-    let mut last = String::new();
-    for at in 1..40 {
-        let view =
-            format!("CREATE VIEW v{at} AS SELECT x.a FROM v{0} x JOIN v{0} y ON x.a = y.a", at - 1);
+    let mut error_message = String::new();
+    for depth in 1..40 {
+        let view = format!(
+            "CREATE VIEW v{depth} AS SELECT x.a FROM v{0} x JOIN v{0} y ON x.a = y.a",
+            depth - 1
+        );
         match cluster.run(&view) {
             Ok(_) => {}
             Err(error) => {
-                last = error.message.clone();
+                error_message = error.message.clone();
                 break;
             }
         }
     }
-    assert!(last.contains("more than 512 table references"), "{last}");
+    assert!(error_message.contains("more than 512 table references"), "{error_message}");
 }
 
 #[test]
 fn cross_join_hits_work_limit() {
     let mut cluster =
         Cluster::new(Settings { shards: 2, work_limit: 100_000, ..Settings::default() });
-    let text = "SELECT count(*) FROM generate_series(1, 10000) a, generate_series(1, 10000) b";
+    let sql = "SELECT count(*) FROM generate_series(1, 10000) a, generate_series(1, 10000) b";
     assert!(
-        query_rows(&mut cluster, text)
-            .concat()
-            .contains("exceeded the work limit of 100000 rows")
+        query_rows(&mut cluster, sql).concat().contains("exceeded the work limit of 100000 rows")
     );
 }
 
 #[test]
 fn infinite_recursion_is_stopped() {
-    let endless =
+    let infinite_query =
         "WITH RECURSIVE n AS (SELECT 1 AS i UNION ALL SELECT i + 1 FROM n) SELECT count(*) FROM n";
-    let run_with_limit = |work: u64| {
+    let run_with_limit = |work_limit: u64| {
         let mut cluster =
-            Cluster::new(Settings { shards: 2, work_limit: work, ..Settings::default() });
-        query_rows(&mut cluster, endless).concat()
+            Cluster::new(Settings { shards: 2, work_limit: work_limit, ..Settings::default() });
+        query_rows(&mut cluster, infinite_query).concat()
     };
     assert!(run_with_limit(1 << 30).contains("limit of 100000 iterations"));
     assert!(run_with_limit(1_000).contains("exceeded the work limit of 1000 rows"));
     // The row count doubles in each iteration.
-    let wide = "WITH RECURSIVE n AS (SELECT 1 AS i UNION ALL SELECT i FROM n, generate_series(1, 2)) SELECT * FROM n";
+    let doubling_query = "WITH RECURSIVE n AS (SELECT 1 AS i UNION ALL SELECT i FROM n, generate_series(1, 2)) SELECT * FROM n";
     let mut cluster = Cluster::new(Settings { work_limit: 100_000, ..Settings::default() });
-    assert!(query_rows(&mut cluster, wide).concat().contains("exceeded the work limit of 100000 rows"));
+    assert!(
+        query_rows(&mut cluster, doubling_query)
+            .concat()
+            .contains("exceeded the work limit of 100000 rows")
+    );
 }

@@ -1,11 +1,11 @@
 //! Tests of the whole engine on an in-process cluster.
 
-mod agreed;
 mod errors;
 mod foreign_keys;
 mod limits;
 mod plan_cache;
 mod plans;
+mod postgres_fixtures;
 mod queries;
 mod regressions;
 mod sessions;
@@ -21,18 +21,18 @@ fn cluster(shards: usize, dialect: Dialect) -> Cluster {
 }
 
 /// Returns the last statement's rows as space-separated text with `-` for NULL, or the error.
-fn query_rows(cluster: &mut Cluster, text: &str) -> Vec<String> {
-    try_query_rows(cluster, text).unwrap_or_else(|error| alloc::vec![error.render(text)])
+fn query_rows(cluster: &mut Cluster, sql: &str) -> Vec<String> {
+    try_query_rows(cluster, sql).unwrap_or_else(|error| alloc::vec![error.render(sql)])
 }
 
-fn try_query_rows(cluster: &mut Cluster, text: &str) -> crate::SqlResult<Vec<String>> {
-    let replies = cluster.run(text)?;
+fn try_query_rows(cluster: &mut Cluster, sql: &str) -> crate::SqlResult<Vec<String>> {
+    let replies = cluster.run(sql)?;
     let rows = replies.last().map(|it| it.rows.clone()).unwrap_or_default();
-    let value = |cell: &super::Value| match cell {
+    let format_value = |cell: &super::Value| match cell {
         super::Value::Null => "-".to_string(),
         value => value.to_text(cluster.gateway().settings.dialect),
     };
-    Ok(rows.iter().map(|row| row.iter().map(value).collect::<Vec<_>>().join(" ")).collect())
+    Ok(rows.iter().map(|row| row.iter().map(format_value).collect::<Vec<_>>().join(" ")).collect())
 }
 
 /// Asserts the same ordered rows for several shard counts and every default sharding.

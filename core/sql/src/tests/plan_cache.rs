@@ -12,13 +12,17 @@ fn cached_plan_matches_fresh_plan() {
         // `keep_plans` bypasses the plan cache.
         let uncached = Settings { keep_plans: true, ..settings };
         let mut clusters = [Cluster::new(settings), Cluster::new(uncached)];
-        let mut run = |text: &str| {
-            let [one, other] = clusters.each_mut().map(|it| it.run(text));
-            assert_eq!(format!("{one:?}"), format!("{other:?}"), "{shards} shards: {text}");
+        let mut run = |sql: &str| {
+            let [cached_result, uncached_result] = clusters.each_mut().map(|it| it.run(sql));
+            assert_eq!(
+                format!("{cached_result:?}"),
+                format!("{uncached_result:?}"),
+                "{shards} shards: {sql}"
+            );
         };
-        let rows = |from: i64| {
+        let rows = |first_id: i64| {
             let row = |id: i64| format!("({id}, {}, 'w{id}', {id}.5)", id % 7);
-            (from..from + 40).map(row).collect::<Vec<String>>().join(", ")
+            (first_id..first_id + 40).map(row).collect::<Vec<String>>().join(", ")
         };
         run("CREATE TABLE t (id INTEGER PRIMARY KEY, a INTEGER, w TEXT, n NUMERIC)");
         let changes = [
@@ -38,11 +42,11 @@ fn cached_plan_matches_fresh_plan() {
         ];
         for change in changes {
             run(&change);
-            for number in ["3", "5", "3000000000", "99", "-1", "3.5", "'3'", "NULL", "4"] {
-                run(&format!("SELECT * FROM t WHERE id = {number}"));
-                run(&format!("SELECT w, a FROM t WHERE a = {number}"));
-                run(&format!("SELECT x.w AS word FROM t x WHERE n = {number}"));
-                run(&format!("SELECT * FROM v WHERE id = {number}"));
+            for parameter in ["3", "5", "3000000000", "99", "-1", "3.5", "'3'", "NULL", "4"] {
+                run(&format!("SELECT * FROM t WHERE id = {parameter}"));
+                run(&format!("SELECT w, a FROM t WHERE a = {parameter}"));
+                run(&format!("SELECT x.w AS word FROM t x WHERE n = {parameter}"));
+                run(&format!("SELECT * FROM v WHERE id = {parameter}"));
             }
         }
     }
@@ -50,41 +54,41 @@ fn cached_plan_matches_fresh_plan() {
 
 #[test]
 fn prepared_query_matches_unprepared() {
-    for (shards, by) in
+    for (shards, sharding) in
         [(1, "hash (id)"), (5, "hash (id)"), (3, "range (a) at (3, 5)"), (3, "reference")]
     {
         let mut cluster = Cluster::new(Settings { shards, ..Settings::default() });
         let table = format!(
-            "create table t (id int primary key, a int, w text) shard by {by}; create index on t (a);
+            "create table t (id int primary key, a int, w text) shard by {sharding}; create index on t (a);
              insert into t select i * i / 50 + i, i % 7, 'w' || i from generate_series(1, 900) i"
         );
         cluster.run(&table).unwrap();
-        let texts = [
+        let queries = [
             "select * from t where id = $1",
             "select w, id from t where a = $1",
             "select a + $1 from t where id = 2",
         ];
-        let prepared = texts.map(|it| cluster.prepare(it).unwrap());
+        let prepared = queries.map(|it| cluster.prepare(it).unwrap());
         let changes =
             ["select 1", "begin; delete from t where a = 3", "commit", "alter table t add b int"];
-        let mut found = 0;
+        let mut non_empty_results = 0;
         for change in changes {
             cluster.run(change).unwrap();
-            for (text, prepared) in texts.iter().zip(&prepared) {
-                for number in (-1..9).chain((0..60).map(|it| it * it * 2 + it * 10)) {
-                    let mut rows = cluster.execute(prepared, number).unwrap();
+            for (sql, prepared) in queries.iter().zip(&prepared) {
+                for parameter in (-1..9).chain((0..60).map(|it| it * it * 2 + it * 10)) {
+                    let mut rows = cluster.execute(prepared, parameter).unwrap();
                     let mut expected = cluster
-                        .run(&text.replace("$1", &format!("{number}")))
+                        .run(&sql.replace("$1", &format!("{parameter}")))
                         .unwrap()
                         .remove(0)
                         .rows;
                     rows.sort();
                     expected.sort();
-                    assert_eq!(rows, expected, "{by}: {text} with {number} after {change}");
-                    found += usize::from(!rows.is_empty());
+                    assert_eq!(rows, expected, "{sharding}: {sql} with {parameter} after {change}");
+                    non_empty_results += usize::from(!rows.is_empty());
                 }
             }
         }
-        assert!(found > 400, "{found}");
+        assert!(non_empty_results > 400, "{non_empty_results}");
     }
 }

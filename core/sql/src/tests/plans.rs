@@ -25,8 +25,8 @@ fn shop() -> Cluster {
     cluster
 }
 
-fn reply(cluster: &mut Cluster, text: &str) -> Reply {
-    let replies = cluster.run(text).unwrap_or_else(|error| panic!("{}", error.render(text)));
+fn last_reply(cluster: &mut Cluster, sql: &str) -> Reply {
+    let replies = cluster.run(sql).unwrap_or_else(|error| panic!("{}", error.render(sql)));
     replies.into_iter().last().unwrap_or_default()
 }
 
@@ -52,15 +52,15 @@ fn shards_are_pruned() {
         ("places WHERE region IS NULL", 1),
         ("countries", 1),
     ] {
-        let found = reply(&mut cluster, &alloc::format!("SELECT * FROM {condition}"));
-        assert_eq!(found.traffic.messages, 2 * shards, "{condition}");
+        let result = last_reply(&mut cluster, &alloc::format!("SELECT * FROM {condition}"));
+        assert_eq!(result.traffic.messages, 2 * shards, "{condition}");
     }
 }
 
 #[test]
 fn work_is_pushed_down() {
     let mut cluster = shop();
-    for (query, rows) in [
+    for (query, rows_transferred) in [
         // One partial sum per shard.
         ("SELECT sum(amount) FROM orders", 4),
         // Grouping by the shard key: each group is aggregated on one shard.
@@ -79,7 +79,7 @@ fn work_is_pushed_down() {
         ("SELECT sum(amount) FROM orders o JOIN users u ON u.id = o.id", 504),
         ("SELECT count(*) OVER (PARTITION BY user_id) FROM orders WHERE user_id = 3", 10),
     ] {
-        assert_eq!(reply(&mut cluster, query).traffic.rows, rows, "{query}");
+        assert_eq!(last_reply(&mut cluster, query).traffic.rows, rows_transferred, "{query}");
     }
 }
 
@@ -93,12 +93,12 @@ fn explain_lists_rejected_alternatives() {
     let query = "EXPLAIN SELECT count(*) FROM orders o JOIN items i ON i.order_id = o.id";
     let lines = query_rows(&mut cluster, query).join("\n");
     assert!(lines.contains("Rejected: ") && lines.contains("chosen plan: bytes="), "{lines}");
-    let again: String = query_rows(&mut shop(), query).join("\n");
-    assert_eq!(lines, again);
+    let second_plan: String = query_rows(&mut shop(), query).join("\n");
+    assert_eq!(lines, second_plan);
 }
 
 #[test]
-fn covering_index_is_maintained_and_scanned_alone() {
+fn covering_index_is_maintained_and_allows_index_only_scans() {
     let setup =
         "CREATE TABLE u (id INTEGER PRIMARY KEY, x INTEGER, email TEXT, name TEXT, age INTEGER);
         INSERT INTO u SELECT i, 0, 'e' || i, 'n' || i, i % 50 FROM generate_series(1, 300) i;
@@ -108,13 +108,17 @@ fn covering_index_is_maintained_and_scanned_alone() {
         DELETE FROM u WHERE email = 'e8';
         BEGIN; UPDATE u SET name = 'undone' WHERE id = 9; ROLLBACK;
         BEGIN; UPDATE u SET name = 'open' WHERE id = 10";
-    let some = "FROM u WHERE email IN ('e7', 'e8', 'e9', 'e10') ORDER BY name";
+    let from_clause = "FROM u WHERE email IN ('e7', 'e8', 'e9', 'e10') ORDER BY name";
     super::assert_on_all_layouts(
         setup,
-        &alloc::format!("SELECT name {some}"),
+        &alloc::format!("SELECT name {from_clause}"),
         &["n9", "new", "open"],
     );
-    super::assert_on_all_layouts(setup, &alloc::format!("SELECT age {some}"), &["9", "7", "10"]);
+    super::assert_on_all_layouts(
+        setup,
+        &alloc::format!("SELECT age {from_clause}"),
+        &["9", "7", "10"],
+    );
     let mut cluster = super::cluster(8, crate::Dialect::Postgres);
     cluster.run(setup).expect("setup should succeed");
     for (query, is_index_only) in [
@@ -124,7 +128,10 @@ fn covering_index_is_maintained_and_scanned_alone() {
         ("DELETE FROM u WHERE email = 'e7'", false),
     ] {
         let plan = super::query_rows(&mut cluster, &alloc::format!("EXPLAIN {query}")).join("\n");
-        assert!(plan.contains("by_email") && plan.contains("index only") == is_index_only, "{plan}");
+        assert!(
+            plan.contains("by_email") && plan.contains("index only") == is_index_only,
+            "{plan}"
+        );
     }
 }
 

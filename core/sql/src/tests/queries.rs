@@ -12,29 +12,29 @@ const SHOP: &str = "
 
 #[test]
 fn joins_of_every_kind() {
-    let shop = |query: &str, rows: &[&str]| assert_on_all_layouts(SHOP, query, rows);
-    shop(
+    let assert_rows = |query: &str, rows: &[&str]| assert_on_all_layouts(SHOP, query, rows);
+    assert_rows(
         "SELECT u.name, o.id FROM users u JOIN orders o ON o.user_id = u.id ORDER BY o.id",
         &["Ann 10", "Ann 11", "Bob 12", "Cid 14"],
     );
-    shop(
+    assert_rows(
         "SELECT u.name, o.id FROM users u LEFT JOIN orders o ON o.user_id = u.id AND o.status = 'paid' ORDER BY 1",
         &["Ann 10", "Bob 12", "Cid -", "Dot -"],
     );
-    shop(
+    assert_rows(
         "SELECT u.name, o.id FROM users u RIGHT JOIN orders o ON o.user_id = u.id ORDER BY 2",
         &["Ann 10", "Ann 11", "Bob 12", "- 13", "Cid 14", "- 15"],
     );
-    shop(
+    assert_rows(
         "SELECT u.id, o.id FROM users u FULL JOIN orders o ON o.user_id = u.id ORDER BY 1, 2",
         &["1 10", "1 11", "2 12", "3 14", "4 -", "- 13", "- 15"],
     );
-    shop("SELECT count(*) FROM users CROSS JOIN orders", &["24"]);
-    shop(
+    assert_rows("SELECT count(*) FROM users CROSS JOIN orders", &["24"]);
+    assert_rows(
         "SELECT * FROM (VALUES (1, 'a'), (2, 'b')) AS x (id, word) JOIN users USING (id) ORDER BY id",
         &["1 a Ann de", "2 b Bob fr"],
     );
-    shop(
+    assert_rows(
         "SELECT id, x.w, y.w FROM (VALUES (1, 'a'), (2, 'b')) x (id, w) FULL JOIN (VALUES (2, 'c'), (3, 'd')) y (id, w) \
          USING (id) ORDER BY id",
         &["1 a -", "2 b c", "3 - d"],
@@ -43,20 +43,23 @@ fn joins_of_every_kind() {
 
 #[test]
 fn three_valued_logic() {
-    let shop = |query: &str, rows: &[&str]| assert_on_all_layouts(SHOP, query, rows);
-    shop("SELECT name FROM users WHERE country <> 'de' ORDER BY 1", &["Bob"]);
-    shop(
+    let assert_rows = |query: &str, rows: &[&str]| assert_on_all_layouts(SHOP, query, rows);
+    assert_rows("SELECT name FROM users WHERE country <> 'de' ORDER BY 1", &["Bob"]);
+    assert_rows(
         "SELECT name FROM users WHERE NOT (country = 'de') OR country IS NULL ORDER BY 1",
         &["Bob", "Cid"],
     );
-    shop("SELECT id FROM users WHERE id NOT IN (SELECT user_id FROM orders)", &[]);
-    shop(
+    assert_rows("SELECT id FROM users WHERE id NOT IN (SELECT user_id FROM orders)", &[]);
+    assert_rows(
         "SELECT id FROM users WHERE id NOT IN (SELECT user_id FROM orders WHERE user_id > 0) ORDER BY 1",
         &["4"],
     );
-    shop("SELECT country FROM users ORDER BY country DESC, id", &["-", "fr", "de", "de"]);
-    shop("SELECT country FROM users ORDER BY country NULLS FIRST, id", &["-", "de", "de", "fr"]);
-    shop(
+    assert_rows("SELECT country FROM users ORDER BY country DESC, id", &["-", "fr", "de", "de"]);
+    assert_rows(
+        "SELECT country FROM users ORDER BY country NULLS FIRST, id",
+        &["-", "de", "de", "fr"],
+    );
+    assert_rows(
         "SELECT NULL = NULL, NULL IS NOT DISTINCT FROM NULL, 1 IN (2, NULL), 1 IN (1, NULL)",
         &["- t - t"],
     );
@@ -64,8 +67,8 @@ fn three_valued_logic() {
 
 #[test]
 fn grouping_and_aggregates() {
-    let shop = |query: &str, rows: &[&str]| assert_on_all_layouts(SHOP, query, rows);
-    shop(
+    let assert_rows = |query: &str, rows: &[&str]| assert_on_all_layouts(SHOP, query, rows);
+    assert_rows(
         "SELECT status, count(*), count(amount), sum(amount), min(amount), avg(amount) FROM orders GROUP BY status ORDER BY 1",
         &[
             "new 2 1 8 8 8.0000000000000000",
@@ -73,19 +76,19 @@ fn grouping_and_aggregates() {
             "paid 3 3 75 5 25.0000000000000000",
         ],
     );
-    shop("SELECT count(*), sum(amount), max(amount) FROM orders WHERE id < 0", &["0 - -"]);
-    shop("SELECT count(DISTINCT country), count(DISTINCT id) FROM users", &["2 4"]);
-    shop("SELECT country FROM users GROUP BY country HAVING count(*) > 1", &["de"]);
-    shop(
+    assert_rows("SELECT count(*), sum(amount), max(amount) FROM orders WHERE id < 0", &["0 - -"]);
+    assert_rows("SELECT count(DISTINCT country), count(DISTINCT id) FROM users", &["2 4"]);
+    assert_rows("SELECT country FROM users GROUP BY country HAVING count(*) > 1", &["de"]);
+    assert_rows(
         "SELECT count(*) FILTER (WHERE status = 'paid'), string_agg(status, '+') FROM orders WHERE amount > 7 AND id < 14",
         &["2 paid+open+paid"],
     );
     // All columns are functionally dependent on the primary key.
-    shop(
+    assert_rows(
         "SELECT u.name, sum(o.amount) FROM users u JOIN orders o ON u.id = o.user_id GROUP BY u.id ORDER BY 1",
         &["Ann 120", "Bob 20", "Cid -"],
     );
-    shop(
+    assert_rows(
         "SELECT amount / 30, count(*) FROM orders GROUP BY amount / 30 ORDER BY 1",
         &["0 3", "1 1", "2 1", "- 1"],
     );
@@ -93,32 +96,32 @@ fn grouping_and_aggregates() {
 
 #[test]
 fn subqueries_and_set_operations() {
-    let shop = |query: &str, rows: &[&str]| assert_on_all_layouts(SHOP, query, rows);
-    shop(
+    let assert_rows = |query: &str, rows: &[&str]| assert_on_all_layouts(SHOP, query, rows);
+    assert_rows(
         "SELECT name, (SELECT sum(amount) FROM orders o WHERE o.user_id = u.id) FROM users u ORDER BY u.id",
         &["Ann 120", "Bob 20", "Cid -", "Dot -"],
     );
-    shop(
+    assert_rows(
         "SELECT name FROM users u WHERE EXISTS (SELECT 1 FROM orders o WHERE o.user_id = u.id AND amount > 30)",
         &["Ann"],
     );
-    shop("SELECT id FROM orders WHERE amount = (SELECT max(amount) FROM orders)", &["11"]);
-    shop(
+    assert_rows("SELECT id FROM orders WHERE amount = (SELECT max(amount) FROM orders)", &["11"]);
+    assert_rows(
         "WITH big AS (SELECT * FROM orders WHERE amount >= 20), per_user AS (SELECT user_id, count(*) AS n FROM big GROUP BY 1) \
          SELECT name, n FROM per_user JOIN users ON id = user_id ORDER BY 1",
         &["Ann 2", "Bob 1"],
     );
-    shop(
+    assert_rows(
         "SELECT id FROM users UNION SELECT user_id FROM orders EXCEPT SELECT 2 ORDER BY 1",
         &["1", "3", "4", "9", "-"],
     );
-    shop("SELECT 1 UNION ALL SELECT 2 INTERSECT SELECT 3", &["1"]);
+    assert_rows("SELECT 1 UNION ALL SELECT 2 INTERSECT SELECT 3", &["1"]);
 }
 
 #[test]
 fn window_functions() {
-    let shop = |query: &str, rows: &[&str]| assert_on_all_layouts(SHOP, query, rows);
-    shop(
+    let assert_rows = |query: &str, rows: &[&str]| assert_on_all_layouts(SHOP, query, rows);
+    assert_rows(
         "SELECT id, row_number() OVER (ORDER BY id DESC), sum(amount) OVER (PARTITION BY status ORDER BY id), \
          lag(id) OVER (PARTITION BY status ORDER BY id), count(*) OVER () FROM orders ORDER BY id",
         &[
@@ -130,11 +133,11 @@ fn window_functions() {
             "15 1 8 14 6",
         ],
     );
-    shop(
+    assert_rows(
         "SELECT country, count(*), rank() OVER (ORDER BY count(*) DESC) FROM users GROUP BY country ORDER BY 3, 1",
         &["de 2 1", "fr 1 2", "- 1 2"],
     );
-    shop(
+    assert_rows(
         "SELECT i, ntile(3) OVER (ORDER BY i) FROM generate_series(1, 7) AS i ORDER BY i",
         &["1 1", "2 1", "3 1", "4 2", "5 2", "6 3", "7 3"],
     );

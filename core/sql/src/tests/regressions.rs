@@ -9,13 +9,13 @@ use alloc::string::String;
 const TABLE: &str = "create table t (id int primary key, d date, w text);
     insert into t values (5, '2020-01-02', '5'), (6, '2020-01-09', 'x');";
 
-fn run_with_table(text: &str) -> String {
-    query_rows(&mut cluster(3, Dialect::Postgres), &format!("{TABLE} {text}")).join("; ")
+fn run_with_table(sql: &str) -> String {
+    query_rows(&mut cluster(3, Dialect::Postgres), &format!("{TABLE} {sql}")).join("; ")
 }
 
 #[test]
 fn string_literals_are_coerced() {
-    for (text, expected) in [
+    for (sql, expected) in [
         ("select '2020-01-02' in (select d from t), '5' not in (select id from t)", "t f"),
         ("select d from t except select '2020-01-02'", "2020-01-09"),
         ("select id from t where id = 5 union select '5'", "5"),
@@ -25,32 +25,34 @@ fn string_literals_are_coerced() {
         ),
         (r"select length('\xdead'::bytea), '\xde'::bytea || '\xad'::bytea", r"2 \xdead"),
     ] {
-        assert_eq!(run_with_table(text), expected, "{text}");
+        assert_eq!(run_with_table(sql), expected, "{sql}");
     }
 }
 
 #[test]
 fn unsupported_queries_are_rejected() {
     let chain = |first: &str, next: &dyn Fn(usize) -> String| {
-        let rest: String = (0..18).map(|at| format!(", c{} as ({})", at + 1, next(at))).collect();
+        let rest: String =
+            (0..18).map(|level| format!(", c{} as ({})", level + 1, next(level))).collect();
         format!("with c0 as ({first}){rest} select * from c18 where a = 0")
     };
-    let rows = (0..30).fold(String::from("id = 1"), |it, _| format!("({it}, 1) < (true, 2)"));
-    for (text, expected) in [
+    let nested_row_comparison =
+        (0..30).fold(String::from("id = 1"), |it, _| format!("({it}, 1) < (true, 2)"));
+    for (sql, expected) in [
         ("select 1 from t where id in (select w from t)".into(), "cannot compare"),
         ("with p as (select '2020-01-05' since) select 1 from t, p where d >= since".into(), "cannot compare"),
         ("select (select max(t.id)) from t".into(), "over only outer query columns"),
         (r"select substr('\xdead'::bytea, 2)".into(), "substr(bytea) does not exist"),
         ("with recursive r (n, s) as (select 1, 'x' union all select n + 1, s || s from r where n < 40) select count(*) from r".into(), "more than 50000000 values"),
-        (chain("select 1 a", &|at| format!("select x.a from c{at} x, c{at} y, c{at} z")), "more than 512 table references"),
-        (format!("select {rows} from t"), "more than 2000 row comparisons"),
+        (chain("select 1 a", &|level| format!("select x.a from c{level} x, c{level} y, c{level} z")), "more than 512 table references"),
+        (format!("select {nested_row_comparison} from t"), "more than 2000 row comparisons"),
     ] {
-        let output = run_with_table(&text);
-        assert!(output.contains(expected), "{text}: {output}");
+        let output = run_with_table(&sql);
+        assert!(output.contains(expected), "{sql}: {output}");
     }
     assert_eq!(
-        run_with_table(&chain("select id * 0.0 a from t limit 1", &|at| format!(
-            "select a + a + a + a a from c{at}"
+        run_with_table(&chain("select id * 0.0 a from t limit 1", &|level| format!(
+            "select a + a + a + a a from c{level}"
         ))),
         "0.0"
     );
@@ -68,10 +70,13 @@ fn any_column_can_be_generated() {
 
 #[test]
 fn constraints_can_be_added() {
-    for (text, expected) in [
+    for (sql, expected) in [
         ("alter table t add constraint c check (id > 5)", "violates check constraint"),
         ("alter table t add check (id > 4); insert into t values (4)", "violates check constraint"),
-        ("alter table t add unique (w); insert into t values (9, null, 'x')", "violates unique constraint"),
+        (
+            "alter table t add unique (w); insert into t values (9, null, 'x')",
+            "violates unique constraint",
+        ),
         ("update t set w = 'x'; alter table t add unique (w)", "is duplicated"),
         (
             "create table a (x int); insert into a values (null); alter table a add primary key (x)",
@@ -86,8 +91,8 @@ fn constraints_can_be_added() {
             "non-empty table",
         ),
     ] {
-        let output = run_with_table(text);
-        assert!(output.contains(expected), "{text}: {output}");
+        let output = run_with_table(sql);
+        assert!(output.contains(expected), "{sql}: {output}");
     }
     assert_eq!(
         run_with_table(
@@ -99,10 +104,10 @@ fn constraints_can_be_added() {
 
 #[test]
 fn schema_import_keeps_trailing_statements() {
-    let text = "create table a (id int primary key, x int); select create_distributed_table('a', 'id');
+    let sql = "create table a (id int primary key, x int); select create_distributed_table('a', 'id');
         insert into a values (1, 1), (2, 2), (3, 3); update a set x = 9; delete from a where id = 3; selct 1;
         with s as (select sum(x) from a) select * from s";
-    let imported = import_schema(text);
+    let imported = import_schema(sql);
     assert_eq!(query_rows(&mut cluster(3, Dialect::Postgres), &imported.sql), ["18"]);
     assert!(
         imported.warnings.iter().any(|it| it.render() == "line 2: SELCT: unrecognized statement")
@@ -136,15 +141,15 @@ fn oversized_cross_join_fails_early() {
         "create table a (x int); insert into a select i from generate_series(1, 40000) i",
     );
     let series = "generate_series(1, 1000000) a, generate_series(1, 1000000) b";
-    for text in [
+    for sql in [
         "count(*) from a, a b",
         "* from a, a b where a.x < b.x order by 1 limit 1",
         &format!("* from {series}"),
     ] {
-        let before = cluster.work;
-        let output = query_rows(&mut cluster, &format!("select {text}")).concat();
-        assert!(output.contains("work limit of 200000000 rows"), "{text}: {output}");
-        assert!(cluster.work - before < 200_000, "{text}");
+        let before = cluster.rows_processed;
+        let output = query_rows(&mut cluster, &format!("select {sql}")).concat();
+        assert!(output.contains("work limit of 200000000 rows"), "{sql}: {output}");
+        assert!(cluster.rows_processed - before < 200_000, "{sql}");
     }
     assert_eq!(query_rows(&mut cluster, "select 1 from a, a b limit 2"), ["1", "1"]);
 }
@@ -172,12 +177,12 @@ fn schema_import_warns_of_ignored_column_changes() {
 
 #[test]
 fn delete_using_removes_global_index_entries() {
-    let text = "create unique index by_w on t (w) global;
+    let sql = "create unique index by_w on t (w) global;
         create table u (id int); insert into u values (6);
         delete from t using u where t.id = u.id;
         insert into t values (7, null, 'x');
         select id from t where w = 'x'";
-    assert_eq!(run_with_table(text), "7");
+    assert_eq!(run_with_table(sql), "7");
 }
 
 #[test]

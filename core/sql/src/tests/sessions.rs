@@ -90,7 +90,7 @@ fn no_dirty_reads() {
 }
 
 #[test]
-fn a_snapshot_lasts_for_a_statement_or_for_a_transaction() {
+fn snapshot_scope_follows_isolation_level() {
     let script = |level: &str| {
         format!(
             "1 begin isolation level {level}
@@ -236,8 +236,16 @@ fn duplicate_key_waits_for_first_writer() {
         1 insert into test values (1, 51, 'f')
         1 commit
         2 select value from test where id = 1",
-        &["ok", "ok", "waits", "ok", "ok", "2: duplicate key value violates unique constraint \
-         \"test_pkey\": key (id)=(1) already exists", "51"],
+        &[
+            "ok",
+            "ok",
+            "waits",
+            "ok",
+            "ok",
+            "2: duplicate key value violates unique constraint \
+         \"test_pkey\": key (id)=(1) already exists",
+            "51",
+        ],
     );
     assert_on_all_layouts(
         "1 begin
@@ -251,17 +259,17 @@ fn duplicate_key_waits_for_first_writer() {
 
 #[test]
 fn skip_locked_and_nowait() {
-    let next = "select id from test where value < 100 order by id limit 1 for update";
+    let lock_next_row = "select id from test where value < 100 order by id limit 1 for update";
     assert_on_all_layouts(
         &format!(
             "1 begin
             2 begin
             3 begin
-            1 {next} skip locked
-            2 {next} skip locked
-            3 {next} nowait
+            1 {lock_next_row} skip locked
+            2 {lock_next_row} skip locked
+            3 {lock_next_row} nowait
             3 rollback
-            3 {next}
+            3 {lock_next_row}
             1 update test set value = 100 where id = 1
             1 commit
             2 commit
@@ -288,14 +296,14 @@ fn skip_locked_and_nowait() {
 #[test]
 fn serializable_prevents_write_skew() {
     let failure = "could not serialize access due to read/write dependencies among transactions";
-    let script = |second: &str| {
+    let script = |second_row_id: &str| {
         format!(
             "1 begin isolation level serializable
             2 begin isolation level serializable
             1 select sum(value) from test where id in (1, 2)
             2 select sum(value) from test where id in (1, 2)
             1 update test set value = 0 where id = 1
-            2 update test set value = 0 where id = {second}
+            2 update test set value = 0 where id = {second_row_id}
             1 commit
             2 commit
             1 select id, value from test order by id"

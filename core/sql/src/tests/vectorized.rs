@@ -12,60 +12,67 @@ const TABLES: &str = "
     CREATE TABLE u (id INTEGER PRIMARY KEY, a INTEGER, w TEXT, n NUMERIC(6, 1), at DATE);
 ";
 
-fn pick<'s>(rng: &mut Rng, all: &[&'s str]) -> &'s str {
-    all[rng.below(all.len() as u64) as usize]
+fn pick<'s>(rng: &mut Rng, choices: &[&'s str]) -> &'s str {
+    choices[rng.below(choices.len() as u64) as usize]
 }
 
 /// Generates a row of `t` with small and huge numbers, low- and high-cardinality text, and NULLs.
-fn row(rng: &mut Rng, id: u64) -> String {
-    let mut value = |literal: String| if rng.below(9) == 0 { "NULL".to_string() } else { literal };
-    let mut other = Rng::derive(id, 3);
-    let b = if other.below(400) == 0 { 9_223_372_036_854_775_800 } else { other.below(1 << 40) };
-    let word = ["red", "green", "blue", "", "Red", "50%"][other.below(6) as usize];
+fn random_row(rng: &mut Rng, id: u64) -> String {
+    let mut or_null =
+        |literal: String| if rng.below(9) == 0 { "NULL".to_string() } else { literal };
+    let mut value_rng = Rng::derive(id, 3);
+    let bigint = if value_rng.below(400) == 0 {
+        9_223_372_036_854_775_800
+    } else {
+        value_rng.below(1 << 40)
+    };
+    let word = ["red", "green", "blue", "", "Red", "50%"][value_rng.below(6) as usize];
     let values = [
-        value(other.below(40).to_string()),
-        value(b.to_string()),
-        value(format!("'{word}'")),
-        value(format!("{}.{}", other.below(30), other.below(100))),
-        value(format!("{}e{}", other.below(1_000), other.below(9))),
-        value((other.below(2) == 0).to_string()),
-        value(format!("'g{}'", other.below(100_000))),
-        value(format!(
+        or_null(value_rng.below(40).to_string()),
+        or_null(bigint.to_string()),
+        or_null(format!("'{word}'")),
+        or_null(format!("{}.{}", value_rng.below(30), value_rng.below(100))),
+        or_null(format!("{}e{}", value_rng.below(1_000), value_rng.below(9))),
+        or_null((value_rng.below(2) == 0).to_string()),
+        or_null(format!("'g{}'", value_rng.below(100_000))),
+        or_null(format!(
             "{}.{}",
-            other.below(if id < 12_500 { 40 } else { 1 << 52 }),
-            other.below(3) * 25
+            value_rng.below(if id < 12_500 { 40 } else { 1 << 52 }),
+            value_rng.below(3) * 25
         )),
-        value(format!("'2024-01-{}'", 1 + other.below(28))),
+        or_null(format!("'2024-01-{}'", 1 + value_rng.below(28))),
     ];
     format!("({id}, {})", values.join(", "))
 }
 
-fn number(rng: &mut Rng, depth: u32) -> String {
+fn random_numeric_expr(rng: &mut Rng, depth: u32) -> String {
     if depth == 0 || rng.below(3) == 0 {
         let column =
             pick(rng, &["a", "b", "a", "id", "d", "e", "m", "m", "1.5", "length(c)", "NULL"]);
         return if rng.below(3) == 0 { rng.below(45).to_string() } else { column.into() };
     }
-    let (one, other) = (number(rng, depth - 1), number(rng, depth - 1));
+    let (left, right) = (random_numeric_expr(rng, depth - 1), random_numeric_expr(rng, depth - 1));
     match rng.below(8) {
-        0 => format!("CASE WHEN {} THEN {one} ELSE {other} END", condition(rng, depth - 1)),
-        1 => format!("coalesce({one}, {other})"),
-        _ => format!("({one} {} {other})", pick(rng, &["+", "-", "*", "+", "-", "/", "%"])),
+        0 => format!("CASE WHEN {} THEN {left} ELSE {right} END", random_condition(rng, depth - 1)),
+        1 => format!("coalesce({left}, {right})"),
+        _ => format!("({left} {} {right})", pick(rng, &["+", "-", "*", "+", "-", "/", "%"])),
     }
 }
 
-fn condition(rng: &mut Rng, depth: u32) -> String {
+fn random_condition(rng: &mut Rng, depth: u32) -> String {
     if depth > 0 && rng.below(2) == 0 {
-        let (one, other) = (condition(rng, depth - 1), condition(rng, depth - 1));
+        let (left, right) = (random_condition(rng, depth - 1), random_condition(rng, depth - 1));
         return match rng.below(5) {
-            0 => format!("NOT ({one})"),
-            1 | 2 => format!("({one} OR {other})"),
-            _ => format!("({one} AND {other})"),
+            0 => format!("NOT ({left})"),
+            1 | 2 => format!("({left} OR {right})"),
+            _ => format!("({left} AND {right})"),
         };
     }
     let operator = pick(rng, &["=", "<>", "<", "<=", ">", ">="]);
     match rng.below(15) {
-        0..=3 => format!("{} {operator} {}", number(rng, 1), number(rng, 1)),
+        0..=3 => {
+            format!("{} {operator} {}", random_numeric_expr(rng, 1), random_numeric_expr(rng, 1))
+        }
         4 => format!("a BETWEEN {} AND {}", rng.below(20), rng.below(50)),
         5 => format!("a NOT IN (3, {}, {})", rng.below(40), pick(rng, &["5", "NULL"])),
         6 => format!("c {operator} '{}'", pick(rng, &["red", "blue", "x"])),
@@ -74,7 +81,7 @@ fn condition(rng: &mut Rng, depth: u32) -> String {
             pick(rng, &["c", "g"]),
             pick(rng, &["%re%", "g1%", "_", "50\\%"])
         ),
-        8 => format!("{} IS {}NULL", number(rng, 0), pick(rng, &["", "NOT "])),
+        8 => format!("{} IS {}NULL", random_numeric_expr(rng, 0), pick(rng, &["", "NOT "])),
         9 => pick(rng, &["f", "f IS NOT TRUE", "c || g > 'm'", "a IS DISTINCT FROM 4"]).into(),
         10 => format!("day {operator} '2024-01-{}'", 1 + rng.below(28)),
         11 => format!("m NOT BETWEEN {}.125 AND a", rng.below(20)),
@@ -86,8 +93,8 @@ fn condition(rng: &mut Rng, depth: u32) -> String {
     }
 }
 
-fn aggregate(rng: &mut Rng) -> String {
-    let number = number(rng, 2);
+fn random_aggregate(rng: &mut Rng) -> String {
+    let number = random_numeric_expr(rng, 2);
     let call = match rng.below(9) {
         0 | 1 => "count(*)".into(),
         2 => format!("count(DISTINCT {number})"),
@@ -97,27 +104,38 @@ fn aggregate(rng: &mut Rng) -> String {
         6 => "bool_or(f)".into(),
         _ => format!("sum({number})"),
     };
-    if rng.below(5) == 0 { format!("{call} FILTER (WHERE {})", condition(rng, 1)) } else { call }
+    if rng.below(5) == 0 {
+        format!("{call} FILTER (WHERE {})", random_condition(rng, 1))
+    } else {
+        call
+    }
 }
 
-fn query(rng: &mut Rng) -> String {
-    let filter =
-        if rng.below(4) == 0 { String::new() } else { format!(" WHERE {}", condition(rng, 2)) };
+fn random_query(rng: &mut Rng) -> String {
+    let filter = if rng.below(4) == 0 {
+        String::new()
+    } else {
+        format!(" WHERE {}", random_condition(rng, 2))
+    };
     let keys: Vec<String> = (0..rng.below(4))
         .map(|_| match rng.below(4) {
-            0 => number(rng, 1),
+            0 => random_numeric_expr(rng, 1),
             _ => pick(rng, &["a", "c", "f", "g", "d", "a % 3", "b", "e", "m", "day", "upper(c)"])
                 .into(),
         })
         .collect();
-    let calls = [aggregate(rng), aggregate(rng)].join(", ");
+    let calls = [random_aggregate(rng), random_aggregate(rng)].join(", ");
     let order = pick(
         rng,
         &["a", "b DESC", "c", "e DESC", "d", "a DESC NULLS LAST", "g DESC", "m DESC", "day"],
     );
     match rng.below(13) {
         0 => format!("SELECT * FROM t{filter}"),
-        1 => format!("SELECT id, {} FROM t{filter} LIMIT {}", number(rng, 1), rng.below(30)),
+        1 => format!(
+            "SELECT id, {} FROM t{filter} LIMIT {}",
+            random_numeric_expr(rng, 1),
+            rng.below(30)
+        ),
         2 | 3 => format!(
             "SELECT id, a, b, e FROM t{filter} ORDER BY {order}, id LIMIT {}",
             rng.below(400)
@@ -149,7 +167,7 @@ fn query(rng: &mut Rng) -> String {
                 1 => format!("SELECT id, w, n FROM {from} ORDER BY {order}, id, k LIMIT 50"),
                 2 => format!(
                     "SELECT max(x), count(y) FROM (SELECT {} AS x, w AS y FROM {from}) s",
-                    number(rng, 2)
+                    random_numeric_expr(rng, 2)
                 ),
                 _ => format!("SELECT w, at, sum(n), {calls} FROM {from} GROUP BY w, at"),
             }
@@ -162,35 +180,35 @@ fn query(rng: &mut Rng) -> String {
 #[test]
 fn vectorized_matches_row_execution() {
     let (rounds, mut failed) = (shardlab_test_scale::count(72, 300) as u32, 0);
-    for (seed, rows, work) in [(1, 5_000, u64::MAX), (2, 700, u64::MAX), (3, 5_000, 4_500)] {
+    for (seed, rows, work_limit) in [(1, 5_000, u64::MAX), (2, 700, u64::MAX), (3, 5_000, 4_500)] {
         let mut rng = Rng::derive(seed, 11);
-        let settings = Settings { work_limit: work, ..Settings::default() };
+        let settings = Settings { work_limit: work_limit, ..Settings::default() };
         let mut clusters = [Cluster::new(settings), Cluster::new(settings)];
         clusters[1].disable_vectorization();
         let mut run = |text: &str| {
-            let [one, other] = clusters.each_mut().map(|it| it.run(text));
+            let [vectorized, row_mode] = clusters.each_mut().map(|it| it.run(text));
             // Compare debug output, which distinguishes 1.0 from 1.00.
-            assert_eq!(format!("{one:?}"), format!("{other:?}"), "{text}");
-            assert_eq!(clusters[0].work, clusters[1].work, "{text}");
-            one.is_err()
+            assert_eq!(format!("{vectorized:?}"), format!("{row_mode:?}"), "{text}");
+            assert_eq!(clusters[0].rows_processed, clusters[1].rows_processed, "{text}");
+            vectorized.is_err()
         };
         run(TABLES);
-        let all: Vec<String> = (0..rows).map(|id| row(&mut rng, 3 * id)).collect();
-        run(&format!("INSERT INTO t VALUES {}", all.join(", ")));
-        let all = (0..900).map(|id| {
-            let at =
+        let t_rows: Vec<String> = (0..rows).map(|id| random_row(&mut rng, 3 * id)).collect();
+        run(&format!("INSERT INTO t VALUES {}", t_rows.join(", ")));
+        let u_rows = (0..900).map(|id| {
+            let date =
                 if id % 11 == 0 { "NULL".into() } else { format!("'2024-01-{}'", 1 + id % 28) };
             format!(
-                "({id}, {}, '{}', {}.{}, {at})",
+                "({id}, {}, '{}', {}.{}, {date})",
                 id % 50,
                 ["x", "y", "red"][id % 3],
                 id % 37,
                 id % 2 * 5
             )
         });
-        run(&format!("INSERT INTO u VALUES {}", all.collect::<Vec<_>>().join(", ")));
+        run(&format!("INSERT INTO u VALUES {}", u_rows.collect::<Vec<_>>().join(", ")));
         for round in 0..rounds {
-            failed += u32::from(run(&query(&mut rng)));
+            failed += u32::from(run(&random_query(&mut rng)));
             let id = rng.below(3 * rows + 50);
             match round % 12 {
                 3 => run(&format!("UPDATE t SET a = a + 1 WHERE id BETWEEN {id} AND {}", id + 9)),
@@ -199,7 +217,7 @@ fn vectorized_matches_row_execution() {
                 10 => run("COMMIT"),
                 9 => run(&format!(
                     "INSERT INTO t VALUES {} ON CONFLICT DO NOTHING",
-                    row(&mut rng, id)
+                    random_row(&mut rng, id)
                 )),
                 _ => false,
             };
@@ -226,8 +244,8 @@ fn group_keys_match_across_chunk_encodings() {
     clusters.iter_mut().for_each(|it| drop(it.run(text).expect("setup should succeed")));
     for (keys, groups) in [("n", 10), ("day", 3), ("n, day", 28), ("day, n", 28)] {
         let query = format!("SELECT {keys}, count(*), avg(id) FROM t GROUP BY {keys}");
-        let [one, other] = clusters.each_mut().map(|it| super::query_rows(it, &query));
-        assert_eq!((one.len(), &one), (groups, &other), "{keys}");
+        let [vectorized, row_mode] = clusters.each_mut().map(|it| super::query_rows(it, &query));
+        assert_eq!((vectorized.len(), &vectorized), (groups, &row_mode), "{keys}");
     }
 }
 
@@ -239,12 +257,21 @@ fn vectorized_top_n_matches_row_execution() {
         INSERT INTO t SELECT i, uniform(i, 1, 5), uniform(i, -90000, 90000),
             CASE i % 2 WHEN 0 THEN 9223372036854775807 ELSE -9223372036854775807 - 1 END FROM generate_series(1, 9000) i";
     clusters.iter_mut().for_each(|it| drop(it.run(text).expect("setup should succeed")));
-    for order in ["low_cardinality", "low_cardinality DESC, high_cardinality", "high_cardinality", "high_cardinality DESC", "extreme", "extreme DESC", "id DESC"] {
-        for (filter, limit) in [(1, 1), (1, 10), (1, 32), (1, 33), (700, 10)] {
+    for order in [
+        "low_cardinality",
+        "low_cardinality DESC, high_cardinality",
+        "high_cardinality",
+        "high_cardinality DESC",
+        "extreme",
+        "extreme DESC",
+        "id DESC",
+    ] {
+        for (modulus, limit) in [(1, 1), (1, 10), (1, 32), (1, 33), (700, 10)] {
             let query =
-                format!("SELECT id FROM t WHERE id % {filter} = 0 ORDER BY {order} LIMIT {limit}");
-            let [one, other] = clusters.each_mut().map(|it| super::query_rows(it, &query));
-            assert_eq!((one.len(), &one), (limit, &other), "{query}");
+                format!("SELECT id FROM t WHERE id % {modulus} = 0 ORDER BY {order} LIMIT {limit}");
+            let [vectorized, row_mode] =
+                clusters.each_mut().map(|it| super::query_rows(it, &query));
+            assert_eq!((vectorized.len(), &vectorized), (limit, &row_mode), "{query}");
         }
     }
 }

@@ -9,7 +9,7 @@ const STOCK: &str = "
 ";
 
 #[test]
-fn rows_change_and_move() {
+fn dml_gives_same_results_on_all_layouts() {
     assert_on_all_layouts(
         STOCK,
         "UPDATE stock SET n = n + 1 WHERE id > 1; SELECT id, n FROM stock ORDER BY id",

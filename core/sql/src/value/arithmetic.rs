@@ -11,16 +11,11 @@ use alloc::format;
 use alloc::string::String;
 
 /// A NULL operand yields NULL.
-pub fn binary_op(
-    infix: BinaryOp,
-    left: &Value,
-    right: &Value,
-    dialect: Dialect,
-) -> SqlResult<Value> {
+pub fn binary_op(op: BinaryOp, left: &Value, right: &Value, dialect: Dialect) -> SqlResult<Value> {
     if left.is_null() || right.is_null() {
         return Ok(Value::Null);
     }
-    match infix {
+    match op {
         BinaryOp::Compare(comparison) => {
             let holds = comparison.holds(left.cmp(right));
             Ok(if dialect.is_sqlite() {
@@ -49,25 +44,25 @@ pub fn binary_op(
         }
         BinaryOp::BitAnd | BinaryOp::BitOr | BinaryOp::ShiftLeft | BinaryOp::ShiftRight => {
             let (left, right) =
-                (integer_operand(infix, left, dialect)?, integer_operand(infix, right, dialect)?);
-            Ok(Value::Integer(bitwise_op(infix, left, right)))
+                (integer_operand(op, left, dialect)?, integer_operand(op, right, dialect)?);
+            Ok(Value::Integer(bitwise_op(op, left, right)))
         }
-        _ if left.is_temporal() || right.is_temporal() => time::binary_op(infix, left, right),
+        _ if left.is_temporal() || right.is_temporal() => time::binary_op(op, left, right),
         _ => {
             let (left, right) =
-                (numeric_operand(infix, left, dialect)?, numeric_operand(infix, right, dialect)?);
+                (numeric_operand(op, left, dialect)?, numeric_operand(op, right, dialect)?);
             match (&left, &right) {
                 (Value::Integer(left), Value::Integer(right)) => {
-                    integer_op(infix, *left, *right, dialect)
+                    integer_op(op, *left, *right, dialect)
                 }
-                (Value::Numeric(left), Value::Numeric(right)) => decimal_op(infix, left, right),
+                (Value::Numeric(left), Value::Numeric(right)) => decimal_op(op, left, right),
                 (Value::Numeric(left), Value::Integer(right)) => {
-                    decimal_op(infix, left, &Decimal::from(*right))
+                    decimal_op(op, left, &Decimal::from(*right))
                 }
                 (Value::Integer(left), Value::Numeric(right)) => {
-                    decimal_op(infix, &Decimal::from(*left), right)
+                    decimal_op(op, &Decimal::from(*left), right)
                 }
-                _ => float_op(infix, as_real(&left), as_real(&right), dialect),
+                _ => float_op(op, as_real(&left), as_real(&right), dialect),
             }
         }
     }
@@ -81,7 +76,9 @@ pub fn negate(value: &Value, dialect: Dialect) -> SqlResult<Value> {
         Value::Numeric(number) => Ok(Value::Numeric(number.negated())),
         Value::Interval(interval) => {
             let negated = interval.checked_neg().map(Value::Interval);
-            negated.ok_or_else(|| SqlError::new(SqlState::DatetimeFieldOverflow, "interval out of range"))
+            negated.ok_or_else(|| {
+                SqlError::new(SqlState::DatetimeFieldOverflow, "interval out of range")
+            })
         }
         value => binary_op(BinaryOp::Subtract, &Value::Integer(0), value, dialect),
     }
@@ -97,47 +94,55 @@ pub(super) fn as_real(value: &Value) -> f64 {
     }
 }
 
-fn numeric_operand(infix: BinaryOp, value: &Value, dialect: Dialect) -> SqlResult<Value> {
+fn numeric_operand(op: BinaryOp, value: &Value, dialect: Dialect) -> SqlResult<Value> {
     match value {
         Value::Integer(_) | Value::Real(_) | Value::Numeric(_) => Ok(value.clone()),
         value if dialect.is_sqlite() => Ok(coerce_to_number(value)),
         Value::Text(text) => {
-            let message = format!("operator {} requires numeric operands, found text '{text}'", infix.symbol());
-            Err(SqlError::new(SqlState::UndefinedFunction, message).hint("add an explicit type cast, as in CAST(x AS INTEGER)"))
+            let message =
+                format!("operator {} requires numeric operands, found text '{text}'", op.symbol());
+            Err(SqlError::new(SqlState::UndefinedFunction, message)
+                .hint("add an explicit type cast, as in CAST(x AS INTEGER)"))
         }
-        _ => Err(SqlError::new(SqlState::UndefinedFunction, format!("operator {} requires numeric operands", infix.symbol()))),
+        _ => Err(SqlError::new(
+            SqlState::UndefinedFunction,
+            format!("operator {} requires numeric operands", op.symbol()),
+        )),
     }
 }
 
-fn integer_operand(infix: BinaryOp, value: &Value, dialect: Dialect) -> SqlResult<i64> {
-    match numeric_operand(infix, value, dialect)? {
+fn integer_operand(op: BinaryOp, value: &Value, dialect: Dialect) -> SqlResult<i64> {
+    match numeric_operand(op, value, dialect)? {
         Value::Integer(number) => Ok(number),
         Value::Real(number) if dialect.is_sqlite() => Ok(number as i64),
         value => {
-            let message =
-                format!("operator {} requires integer operands, found {}", infix.symbol(), value.to_text(dialect));
+            let message = format!(
+                "operator {} requires integer operands, found {}",
+                op.symbol(),
+                value.to_text(dialect)
+            );
             Err(SqlError::new(SqlState::UndefinedFunction, message))
         }
     }
 }
 
-fn bitwise_op(infix: BinaryOp, left: i64, right: i64) -> i64 {
+fn bitwise_op(op: BinaryOp, left: i64, right: i64) -> i64 {
     // A shift by a negative number goes the other way, as in SQLite.
-    let shifts_left = (infix == BinaryOp::ShiftLeft) == (right >= 0);
-    let by = u32::try_from(right.unsigned_abs()).unwrap_or(u32::MAX);
-    match infix {
+    let shifts_left = (op == BinaryOp::ShiftLeft) == (right >= 0);
+    let shift = u32::try_from(right.unsigned_abs()).unwrap_or(u32::MAX);
+    match op {
         BinaryOp::BitAnd => left & right,
         BinaryOp::BitOr => left | right,
-        _ if shifts_left => left.checked_shl(by).unwrap_or(0),
-        _ => left.checked_shr(by).unwrap_or(if left < 0 { -1 } else { 0 }),
+        _ if shifts_left => left.checked_shl(shift).unwrap_or(0),
+        _ => left.checked_shr(shift).unwrap_or(if left < 0 { -1 } else { 0 }),
     }
 }
 
-fn integer_op(infix: BinaryOp, left: i64, right: i64, dialect: Dialect) -> SqlResult<Value> {
-    if right == 0 && matches!(infix, BinaryOp::Divide | BinaryOp::Modulo) {
+fn integer_op(op: BinaryOp, left: i64, right: i64, dialect: Dialect) -> SqlResult<Value> {
+    if right == 0 && matches!(op, BinaryOp::Divide | BinaryOp::Modulo) {
         return division_by_zero(dialect);
     }
-    let result = match infix {
+    let result = match op {
         BinaryOp::Add => left.checked_add(right),
         BinaryOp::Subtract => left.checked_sub(right),
         BinaryOp::Multiply => left.checked_mul(right),
@@ -147,23 +152,26 @@ fn integer_op(infix: BinaryOp, left: i64, right: i64, dialect: Dialect) -> SqlRe
     };
     match result {
         Some(result) => Ok(Value::Integer(result)),
-        None if dialect.is_sqlite() => float_op(infix, left as f64, right as f64, dialect),
-        None => Err(SqlError::new(SqlState::NumericValueOutOfRange, format!("bigint out of range: {left} {} {right}", infix.symbol()))),
+        None if dialect.is_sqlite() => float_op(op, left as f64, right as f64, dialect),
+        None => Err(SqlError::new(
+            SqlState::NumericValueOutOfRange,
+            format!("bigint out of range: {left} {} {right}", op.symbol()),
+        )),
     }
 }
 
-fn decimal_op(infix: BinaryOp, left: &Decimal, right: &Decimal) -> SqlResult<Value> {
-    if right.is_zero() && matches!(infix, BinaryOp::Divide | BinaryOp::Modulo) {
+fn decimal_op(op: BinaryOp, left: &Decimal, right: &Decimal) -> SqlResult<Value> {
+    if right.is_zero() && matches!(op, BinaryOp::Divide | BinaryOp::Modulo) {
         return Err(SqlError::new(SqlState::DivisionByZero, "division by zero"));
     }
-    Decimal::binary_op(infix, left, right).map(Value::Numeric)
+    Decimal::binary_op(op, left, right).map(Value::Numeric)
 }
 
-fn float_op(infix: BinaryOp, left: f64, right: f64, dialect: Dialect) -> SqlResult<Value> {
-    if right == 0.0 && matches!(infix, BinaryOp::Divide | BinaryOp::Modulo) {
+fn float_op(op: BinaryOp, left: f64, right: f64, dialect: Dialect) -> SqlResult<Value> {
+    if right == 0.0 && matches!(op, BinaryOp::Divide | BinaryOp::Modulo) {
         return if left.is_nan() { Ok(Value::Real(left)) } else { division_by_zero(dialect) };
     }
-    let result = match infix {
+    let result = match op {
         BinaryOp::Add => left + right,
         BinaryOp::Subtract => left - right,
         BinaryOp::Multiply => left * right,
@@ -178,15 +186,24 @@ fn float_op(infix: BinaryOp, left: f64, right: f64, dialect: Dialect) -> SqlResu
     if result.is_nan() && dialect.is_sqlite() {
         return Ok(Value::Null);
     }
-    let is_small = matches!(infix, BinaryOp::Multiply | BinaryOp::Divide) && result == 0.0;
-    let is_out_of_range = result.is_infinite() || is_small && left != 0.0 && right != 0.0;
+    let is_zero_product_or_quotient =
+        matches!(op, BinaryOp::Multiply | BinaryOp::Divide) && result == 0.0;
+    let is_out_of_range =
+        result.is_infinite() || is_zero_product_or_quotient && left != 0.0 && right != 0.0;
     if is_out_of_range && left.is_finite() && right.is_finite() && !dialect.is_sqlite() {
         let (left, right) = (format_real(left, dialect), format_real(right, dialect));
-        return Err(SqlError::new(SqlState::NumericValueOutOfRange, format!("value out of range: {left} {} {right}", infix.symbol())));
+        return Err(SqlError::new(
+            SqlState::NumericValueOutOfRange,
+            format!("value out of range: {left} {} {right}", op.symbol()),
+        ));
     }
     Ok(Value::Real(result))
 }
 
 fn division_by_zero(dialect: Dialect) -> SqlResult<Value> {
-    if dialect.is_sqlite() { Ok(Value::Null) } else { Err(SqlError::new(SqlState::DivisionByZero, "division by zero")) }
+    if dialect.is_sqlite() {
+        Ok(Value::Null)
+    } else {
+        Err(SqlError::new(SqlState::DivisionByZero, "division by zero"))
+    }
 }

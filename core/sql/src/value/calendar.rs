@@ -14,7 +14,7 @@ pub(super) const UNIX_EPOCH_OFFSET_DAYS: i64 = 10_957;
 /// Day zero, as in PostgreSQL.
 const DAY_ZERO: Date = jiff::civil::date(2000, 1, 1);
 /// The day numbers of the years 1 to 9999.
-const DAYS: Range<i64> = -730_119..2_921_940;
+const SUPPORTED_DAYS: Range<i64> = -730_119..2_921_940;
 
 /// UTC offsets must be smaller than 16 hours, as in PostgreSQL.
 const UTC_OFFSET_LIMIT_MICROS: i64 = 16 * 3_600 * MICROS_PER_SECOND;
@@ -34,43 +34,43 @@ pub(super) struct ParsedDateTime {
 
 /// The day number of a date, if that date exists in the years 1 to 9999.
 #[must_use]
-pub(super) fn day_of(year: i64, month: i64, day: i64) -> Option<i32> {
+pub(super) fn day_number_from_ymd(year: i64, month: i64, day: i64) -> Option<i32> {
     let date = Date::new(year.try_into().ok()?, month.try_into().ok()?, day.try_into().ok()?);
     day_number(date.ok()?)
 }
 
 fn day_number(date: Date) -> Option<i32> {
     let day = date.duration_since(DAY_ZERO).as_hours() / 24;
-    DAYS.contains(&day).then_some(day as i32)
+    SUPPORTED_DAYS.contains(&day).then_some(day as i32)
 }
 
 #[must_use]
-pub(super) fn civil(day: i32) -> Date {
+pub(super) fn civil_date(day: i32) -> Date {
     DAY_ZERO.saturating_add(SignedDuration::from_hours(24 * i64::from(day)))
 }
 
 /// The year, month and day of month of a day number.
 #[must_use]
-pub(super) fn date_of(day: i32) -> (i64, i64, i64) {
-    let date = civil(day);
+pub(super) fn ymd_from_day_number(day: i32) -> (i64, i64, i64) {
+    let date = civil_date(day);
     (date.year().into(), date.month().into(), date.day().into())
 }
 
 /// Adds months to a day number, clamping to the last day of a shorter month.
 #[must_use]
 pub(super) fn add_months(day: i32, months: i32) -> Option<i32> {
-    day_number(civil(day).checked_add(Span::new().try_months(months).ok()?).ok()?)
+    day_number(civil_date(day).checked_add(Span::new().try_months(months).ok()?).ok()?)
 }
 
 /// Whether a timestamp lies in the years 1 to 9999.
 #[must_use]
 pub(super) fn is_in_range(timestamp: i64) -> bool {
-    DAYS.contains(&timestamp.div_euclid(MICROS_PER_DAY))
+    SUPPORTED_DAYS.contains(&timestamp.div_euclid(MICROS_PER_DAY))
 }
 
 #[must_use]
 pub(super) fn format_date(day: i32) -> String {
-    let (year, month, day) = date_of(day);
+    let (year, month, day) = ymd_from_day_number(day);
     format!("{year:04}-{month:02}-{day:02}")
 }
 
@@ -82,17 +82,22 @@ pub(super) fn format_timestamp(timestamp: i64) -> String {
 
 #[must_use]
 pub(super) fn format_time(micros: i64) -> String {
-    let (seconds, rest) = (micros / MICROS_PER_SECOND, micros % MICROS_PER_SECOND);
+    let (seconds, fraction_micros) = (micros / MICROS_PER_SECOND, micros % MICROS_PER_SECOND);
     let (hours, minutes, seconds) = (seconds / 3_600, seconds / 60 % 60, seconds % 60);
     let text = format!("{hours:02}:{minutes:02}:{seconds:02}");
-    if rest == 0 { text } else { text + format!(".{rest:06}").trim_end_matches('0') }
+    if fraction_micros == 0 {
+        text
+    } else {
+        text + format!(".{fraction_micros:06}").trim_end_matches('0')
+    }
 }
 
 /// As in PostgreSQL, a type without a time zone ignores the offset.
 pub(super) fn parse_timestamp(text: &str, has_time_zone: bool) -> Result<i64, DateTimeError> {
     let parsed = parse_date_time(text)?;
     let offset = if has_time_zone { parsed.utc_offset_micros } else { 0 };
-    let timestamp = i64::from(parsed.day_number) * MICROS_PER_DAY + parsed.time_of_day_micros - offset;
+    let timestamp =
+        i64::from(parsed.day_number) * MICROS_PER_DAY + parsed.time_of_day_micros - offset;
     if is_in_range(timestamp) { Ok(timestamp) } else { Err(DateTimeError::FieldOverflow) }
 }
 
@@ -126,7 +131,8 @@ fn parse_date(text: &str) -> Result<i32, DateTimeError> {
         return Err(DateTimeError::InvalidFormat);
     }
     let parse_field = |field: &str| field.parse().map_err(|_| DateTimeError::FieldOverflow);
-    day_of(parse_field(year)?, parse_field(month)?, parse_field(day)?).ok_or(DateTimeError::FieldOverflow)
+    day_number_from_ymd(parse_field(year)?, parse_field(month)?, parse_field(day)?)
+        .ok_or(DateTimeError::FieldOverflow)
 }
 
 /// Parses a time from `00:00` to `24:00` into microseconds.
@@ -141,14 +147,16 @@ fn parse_offset(zone: &str) -> Option<i64> {
         return Some(0);
     }
     let digits = zone.strip_prefix('+').or(zone.strip_prefix('-'))?;
-    let size = match digits.len() {
+    let magnitude = match digits.len() {
         _ if digits.contains(':') => parse_time(digits),
         0..3 => parse_time(&format!("{digits}:00")),
         length => {
             parse_time(&format!("{}:{}", digits.get(..length - 2)?, digits.get(length - 2..)?))
         }
     };
-    size.ok().filter(|it| *it < UTC_OFFSET_LIMIT_MICROS)
+    magnitude
+        .ok()
+        .filter(|it| *it < UTC_OFFSET_LIMIT_MICROS)
         .map(|it| if zone.starts_with('-') { -it } else { it })
 }
 
@@ -163,7 +171,8 @@ pub(super) fn parse_time(text: &str) -> Result<i64, DateTimeError> {
         let is_valid = is_digits(field) && field.len() <= MAX_FIELD_DIGITS;
         field.parse::<i64>().ok().filter(|_| is_valid).ok_or(DateTimeError::InvalidFormat)
     };
-    let (hours, minutes, seconds) = (parse_field(hours)?, parse_field(minutes)?, parse_field(seconds)?);
+    let (hours, minutes, seconds) =
+        (parse_field(hours)?, parse_field(minutes)?, parse_field(seconds)?);
     let fraction_micros = parse_fraction(fraction).ok_or(DateTimeError::InvalidFormat)?;
     // Second 60 is a leap second.
     if minutes > 59 || seconds > 60 {
@@ -178,29 +187,36 @@ pub(super) fn parse_fraction(digits: &str) -> Option<i64> {
     if !digits.bytes().all(|it| it.is_ascii_digit()) {
         return None;
     }
-    let mut all = 0;
+    let mut ten_millionths = 0;
     for pos in 0..7 {
-        all = all * 10 + digits.as_bytes().get(pos).map_or(0, |it| i64::from(it - b'0'));
+        ten_millionths =
+            ten_millionths * 10 + digits.as_bytes().get(pos).map_or(0, |it| i64::from(it - b'0'));
     }
-    Some((all + 5) / 10)
+    Some((ten_millionths + 5) / 10)
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{DAYS, add_months, date_of, day_of};
+    use super::{SUPPORTED_DAYS, add_months, day_number_from_ymd, ymd_from_day_number};
 
     #[test]
     fn day_numbers_round_trip_within_the_supported_years() {
-        let (first, last) = (DAYS.start as i32, DAYS.end as i32 - 1);
-        assert_eq!((date_of(first), date_of(last)), ((1, 1, 1), (9_999, 12, 31)));
+        let (first, last) = (SUPPORTED_DAYS.start as i32, SUPPORTED_DAYS.end as i32 - 1);
+        assert_eq!(
+            (ymd_from_day_number(first), ymd_from_day_number(last)),
+            ((1, 1, 1), (9_999, 12, 31))
+        );
         for number in (first..last).step_by(97).chain([last]) {
-            let (year, month, day) = date_of(number);
-            assert_eq!(day_of(year, month, day), Some(number));
+            let (year, month, day) = ymd_from_day_number(number);
+            assert_eq!(day_number_from_ymd(year, month, day), Some(number));
         }
-        assert_eq!((day_of(0, 12, 31), day_of(10_000, 1, 1)), (None, None));
+        assert_eq!(
+            (day_number_from_ymd(0, 12, 31), day_number_from_ymd(10_000, 1, 1)),
+            (None, None)
+        );
         assert_eq!((add_months(first, -1), add_months(last, 1)), (None, None));
-        assert_eq!(add_months(30, 1), day_of(2_000, 2, 29));
-        assert_eq!(day_of(2_000, 1, 1), Some(0));
-        assert_eq!(day_of(2_023, 2, 29), None);
+        assert_eq!(add_months(30, 1), day_number_from_ymd(2_000, 2, 29));
+        assert_eq!(day_number_from_ymd(2_000, 1, 1), Some(0));
+        assert_eq!(day_number_from_ymd(2_023, 2, 29), None);
     }
 }

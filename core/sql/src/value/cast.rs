@@ -13,11 +13,11 @@ use core::num::IntErrorKind;
 
 const DATE_FORMAT_HINT: &str = "use the format 2024-01-31 or 2024-01-31 12:30:00";
 
-pub fn cast(value: &Value, to: Type, dialect: Dialect) -> SqlResult<Value> {
+pub fn cast(value: &Value, target: Type, dialect: Dialect) -> SqlResult<Value> {
     if value.is_null() {
         return Ok(Value::Null);
     }
-    match to {
+    match target {
         Type::Any => Ok(value.clone()),
         Type::Text => Ok(match value {
             Value::Text(_) => value.clone(),
@@ -25,8 +25,10 @@ pub fn cast(value: &Value, to: Type, dialect: Dialect) -> SqlResult<Value> {
             value => Value::Text(value.to_text(dialect).into()),
         }),
         Type::Uuid => match value {
-            Value::Text(text) => parse_uuid(text).ok_or_else(|| invalid_cast(value, to, dialect)),
-            _ => Err(invalid_cast(value, to, dialect)),
+            Value::Text(text) => {
+                parse_uuid(text).ok_or_else(|| invalid_cast(value, target, dialect))
+            }
+            _ => Err(invalid_cast(value, target, dialect)),
         },
         Type::Boolean => match value {
             Value::Boolean(_) => Ok(value.clone()),
@@ -34,25 +36,25 @@ pub fn cast(value: &Value, to: Type, dialect: Dialect) -> SqlResult<Value> {
             Value::Text(text) => match text.trim().to_ascii_lowercase().as_str() {
                 "t" | "true" | "yes" | "y" | "on" | "1" => Ok(Value::Boolean(true)),
                 "f" | "false" | "no" | "n" | "off" | "0" => Ok(Value::Boolean(false)),
-                _ => Err(invalid_cast(value, to, dialect)),
+                _ => Err(invalid_cast(value, target, dialect)),
             },
-            _ => Err(invalid_cast(value, to, dialect)),
+            _ => Err(invalid_cast(value, target, dialect)),
         },
-        Type::SmallInt | Type::Integer | Type::BigInt => cast_to_integer(value, to, dialect),
+        Type::SmallInt | Type::Integer | Type::BigInt => cast_to_integer(value, target, dialect),
         Type::Real => match value {
             Value::Real(_) => Ok(value.clone()),
             Value::Integer(number) => Ok(Value::Real(*number as f64)),
             Value::Numeric(number) => match number.to_f64() {
                 real if real.is_finite() => Ok(Value::Real(real)),
-                _ => Err(out_of_range(number, to)),
+                _ => Err(out_of_range(number, target)),
             },
             value if dialect.is_sqlite() => {
                 Ok(Value::Real(super::arithmetic::as_real(&coerce_to_number(value))))
             }
-            Value::Text(text) => {
-                parse_real(text)?.map(Value::Real).ok_or_else(|| invalid_cast(value, to, dialect))
-            }
-            _ => Err(invalid_cast(value, to, dialect)),
+            Value::Text(text) => parse_real(text)?
+                .map(Value::Real)
+                .ok_or_else(|| invalid_cast(value, target, dialect)),
+            _ => Err(invalid_cast(value, target, dialect)),
         },
         Type::Bytes => match value {
             Value::Bytes(_) => Ok(value.clone()),
@@ -62,9 +64,9 @@ pub fn cast(value: &Value, to: Type, dialect: Dialect) -> SqlResult<Value> {
                     .map_or_else(|| Some(text.as_bytes().into()), decode_hex);
                 bytes
                     .map(|it| Value::Bytes(it.into()))
-                    .ok_or_else(|| invalid_cast(value, to, dialect))
+                    .ok_or_else(|| invalid_cast(value, target, dialect))
             }
-            _ => Err(invalid_cast(value, to, dialect)),
+            _ => Err(invalid_cast(value, target, dialect)),
         },
         Type::Date => match value {
             Value::Date(_) => Ok(value.clone()),
@@ -73,18 +75,18 @@ pub fn cast(value: &Value, to: Type, dialect: Dialect) -> SqlResult<Value> {
             }
             Value::Text(text) => calendar::parse_date_time(text)
                 .map(|parsed| Value::Date(parsed.day_number))
-                .map_err(|error| date_time_error(error, text, to)),
-            _ => Err(invalid_cast(value, to, dialect)),
+                .map_err(|error| date_time_error(error, text, target)),
+            _ => Err(invalid_cast(value, target, dialect)),
         },
         Type::Timestamp | Type::TimestampTz => {
             let timestamp = match value {
                 Value::Timestamp(timestamp) | Value::TimestampTz(timestamp) => *timestamp,
                 Value::Date(day) => i64::from(*day) * MICROS_PER_DAY,
-                Value::Text(text) => calendar::parse_timestamp(text, to == Type::TimestampTz)
-                    .map_err(|error| date_time_error(error, text, to))?,
-                _ => return Err(invalid_cast(value, to, dialect)),
+                Value::Text(text) => calendar::parse_timestamp(text, target == Type::TimestampTz)
+                    .map_err(|error| date_time_error(error, text, target))?,
+                _ => return Err(invalid_cast(value, target, dialect)),
             };
-            Ok(if to == Type::TimestampTz {
+            Ok(if target == Type::TimestampTz {
                 Value::TimestampTz(timestamp)
             } else {
                 Value::Timestamp(timestamp)
@@ -93,12 +95,12 @@ pub fn cast(value: &Value, to: Type, dialect: Dialect) -> SqlResult<Value> {
         Type::Interval => match value {
             Value::Interval(_) => Ok(value.clone()),
             Value::Text(text) => Interval::parse(text).map(Value::Interval).ok_or_else(|| {
-                invalid_cast(value, to, dialect)
+                invalid_cast(value, target, dialect)
                     .hint("use the format '1 year 2 months 3 days 04:05:06'")
             }),
-            _ => Err(invalid_cast(value, to, dialect)),
+            _ => Err(invalid_cast(value, target, dialect)),
         },
-        Type::Decimal(size) => {
+        Type::Decimal(precision_and_scale) => {
             let number = match value {
                 Value::Numeric(number) => Some(number.clone()),
                 Value::Integer(number) => Some(Decimal::from(*number)),
@@ -106,8 +108,8 @@ pub fn cast(value: &Value, to: Type, dialect: Dialect) -> SqlResult<Value> {
                 Value::Text(text) => Decimal::parse(text)?,
                 _ => None,
             };
-            let number = number.ok_or_else(|| invalid_cast(value, to, dialect))?;
-            Ok(Value::Numeric(match size {
+            let number = number.ok_or_else(|| invalid_cast(value, target, dialect))?;
+            Ok(Value::Numeric(match precision_and_scale {
                 Some((precision, scale)) => number.fit_precision(precision, scale)?,
                 None => number,
             }))
@@ -141,16 +143,21 @@ pub fn decode_hex(digits: &str) -> Option<Vec<u8>> {
     (0..digits.len()).step_by(2).map(byte).collect()
 }
 
-fn invalid_cast(value: &Value, to: Type, dialect: Dialect) -> SqlError {
+fn invalid_cast(value: &Value, target: Type, dialect: Dialect) -> SqlError {
     if let Value::Text(text) = value {
-        return invalid_syntax(text, to);
+        return invalid_syntax(text, target);
     }
-    let message = format!("cannot cast value \"{}\" to type {}", value.to_text(dialect), to.name());
+    let message =
+        format!("cannot cast value \"{}\" to type {}", value.to_text(dialect), target.name());
     SqlError::new(SqlState::CannotCoerce, message)
 }
 
 fn invalid_syntax(text: &str, target: Type) -> SqlError {
-    let state = if target.is_temporal() { SqlState::InvalidDatetimeFormat } else { SqlState::InvalidTextRepresentation };
+    let state = if target.is_temporal() {
+        SqlState::InvalidDatetimeFormat
+    } else {
+        SqlState::InvalidTextRepresentation
+    };
     SqlError::new(state, format!("invalid input syntax for type {}: \"{text}\"", target.name()))
 }
 
@@ -169,7 +176,7 @@ fn date_time_error(error: DateTimeError, text: &str, target: Type) -> SqlError {
     }
 }
 
-fn cast_to_integer(value: &Value, to: Type, dialect: Dialect) -> SqlResult<Value> {
+fn cast_to_integer(value: &Value, target: Type, dialect: Dialect) -> SqlResult<Value> {
     let number = match value {
         Value::Integer(number) => *number,
         Value::Boolean(truth) => i64::from(*truth),
@@ -182,40 +189,41 @@ fn cast_to_integer(value: &Value, to: Type, dialect: Dialect) -> SqlResult<Value
             let rounded = round_even(*number);
             // `i64::MAX` rounds up to 2^63 as a double, so the upper bound is exclusive.
             if !(i64::MIN as f64..i64::MAX as f64).contains(&rounded) {
-                return Err(out_of_range(number, to));
+                return Err(out_of_range(number, target));
             }
             rounded as i64
         }
-        Value::Numeric(number) => number
-            .round_to_i64()
-            .ok_or_else(|| out_of_range(number, to))?,
+        Value::Numeric(number) => {
+            number.round_to_i64().ok_or_else(|| out_of_range(number, target))?
+        }
         Value::Text(text) => text.trim().parse::<i64>().map_err(|error| match error.kind() {
-            IntErrorKind::PosOverflow | IntErrorKind::NegOverflow => out_of_range(text, to),
-            _ => invalid_syntax(text, to),
+            IntErrorKind::PosOverflow | IntErrorKind::NegOverflow => out_of_range(text, target),
+            _ => invalid_syntax(text, target),
         })?,
         Value::Null => return Ok(Value::Null),
-        _ => return Err(invalid_cast(value, to, dialect)),
+        _ => return Err(invalid_cast(value, target, dialect)),
     };
-    if !dialect.is_sqlite() && !fits(number, to) {
-        return Err(out_of_range(number, to));
+    if !dialect.is_sqlite() && !fits(number, target) {
+        return Err(out_of_range(number, target));
     }
     Ok(Value::Integer(number))
 }
 
-fn fits(number: i64, kind: Type) -> bool {
-    match kind {
+fn fits(number: i64, data_type: Type) -> bool {
+    match data_type {
         Type::SmallInt => i16::try_from(number).is_ok(),
         Type::Integer => i32::try_from(number).is_ok(),
         _ => true,
     }
 }
 
-pub fn check_integer_range(value: Value, kind: Type) -> SqlResult<Value> {
+pub fn check_integer_range(value: Value, data_type: Type) -> SqlResult<Value> {
     match value {
-        Value::Integer(number) if !fits(number, kind) => {
-            Err(SqlError::new(SqlState::NumericValueOutOfRange, format!("{} out of range", kind.name()))
-                .hint("cast one operand to a wider type, as in x::bigint"))
-        }
+        Value::Integer(number) if !fits(number, data_type) => Err(SqlError::new(
+            SqlState::NumericValueOutOfRange,
+            format!("{} out of range", data_type.name()),
+        )
+        .hint("cast one operand to a wider type, as in x::bigint")),
         value => Ok(value),
     }
 }
@@ -249,9 +257,9 @@ pub(super) fn round_even(number: f64) -> f64 {
 pub(super) const I64_SAFE_MAGNITUDE: f64 = 9.2e18;
 
 fn integer_if_exact(number: f64) -> Value {
-    let whole = number as i64;
-    if whole as f64 == number && number.abs() < I64_SAFE_MAGNITUDE {
-        Value::Integer(whole)
+    let integer_part = number as i64;
+    if integer_part as f64 == number && number.abs() < I64_SAFE_MAGNITUDE {
+        Value::Integer(integer_part)
     } else {
         Value::Real(number)
     }
@@ -291,23 +299,24 @@ pub fn apply_numeric_affinity(value: &Value) -> Value {
 
 fn numeric_prefix_len(text: &str) -> usize {
     let bytes = text.as_bytes();
-    let digits = |from: usize| bytes[from..].iter().take_while(|it| it.is_ascii_digit()).count();
+    let count_digits =
+        |from: usize| bytes[from..].iter().take_while(|it| it.is_ascii_digit()).count();
     let sign = usize::from(matches!(bytes.first(), Some(b'+' | b'-')));
-    let integer_len = digits(sign);
+    let integer_len = count_digits(sign);
     let mut end = sign + integer_len;
-    let mut part = 0;
+    let mut fraction_len = 0;
     if bytes.get(end) == Some(&b'.') {
-        part = digits(end + 1);
-        if integer_len + part > 0 {
-            end += 1 + part;
+        fraction_len = count_digits(end + 1);
+        if integer_len + fraction_len > 0 {
+            end += 1 + fraction_len;
         }
     }
-    if integer_len + part == 0 {
+    if integer_len + fraction_len == 0 {
         return 0;
     }
     if matches!(bytes.get(end), Some(b'e' | b'E')) {
         let sign = usize::from(matches!(bytes.get(end + 1), Some(b'+' | b'-')));
-        let exponent = digits((end + 1 + sign).min(bytes.len()));
+        let exponent = count_digits((end + 1 + sign).min(bytes.len()));
         if exponent > 0 {
             end += 1 + sign + exponent;
         }
@@ -329,8 +338,8 @@ pub fn format_real(number: f64, dialect: Dialect) -> String {
         return "NaN".into();
     }
     if number.is_infinite() {
-        let word = if dialect.is_sqlite() { "Inf" } else { "Infinity" };
-        return if number < 0.0 { format!("-{word}") } else { word.into() };
+        let infinity = if dialect.is_sqlite() { "Inf" } else { "Infinity" };
+        return if number < 0.0 { format!("-{infinity}") } else { infinity.into() };
     }
     let scientific =
         if dialect.is_sqlite() { format!("{number:.14e}") } else { format!("{number:e}") };
@@ -340,30 +349,30 @@ pub fn format_real(number: f64, dialect: Dialect) -> String {
     let digits = digits.replace('.', "");
     let digits = digits.trim_end_matches('0');
     let digits = if digits.is_empty() { "0" } else { digits };
-    let plain = if (-4..15).contains(&exponent) {
-        let before = usize::try_from(exponent + 1).unwrap_or(0);
+    let magnitude = if (-4..15).contains(&exponent) {
+        let integer_digits = usize::try_from(exponent + 1).unwrap_or(0);
         if exponent < 0 {
             format!("0.{}{digits}", "0".repeat(exponent.unsigned_abs() as usize - 1))
-        } else if digits.len() <= before {
-            format!("{digits}{}.0", "0".repeat(before - digits.len()))
+        } else if digits.len() <= integer_digits {
+            format!("{digits}{}.0", "0".repeat(integer_digits - digits.len()))
         } else {
-            format!("{}.{}", &digits[..before], &digits[before..])
+            format!("{}.{}", &digits[..integer_digits], &digits[integer_digits..])
         }
     } else {
         let rest = if digits.len() > 1 { &digits[1..] } else { "0" };
         let sign = if exponent < 0 { '-' } else { '+' };
-        let dot = if digits.len() > 1 || dialect.is_sqlite() {
+        let fraction = if digits.len() > 1 || dialect.is_sqlite() {
             format!(".{rest}")
         } else {
             String::new()
         };
-        format!("{}{dot}e{sign}{:02}", &digits[..1], exponent.unsigned_abs())
+        format!("{}{fraction}e{sign}{:02}", &digits[..1], exponent.unsigned_abs())
     };
-    let plain = match plain.strip_suffix(".0") {
-        Some(whole) if !dialect.is_sqlite() => whole.to_string(),
-        _ => plain,
+    let magnitude = match magnitude.strip_suffix(".0") {
+        Some(integer_part) if !dialect.is_sqlite() => integer_part.to_string(),
+        _ => magnitude,
     };
-    format!("{sign}{plain}")
+    format!("{sign}{magnitude}")
 }
 
 #[cfg(test)]

@@ -64,8 +64,8 @@ impl Type {
 
     #[must_use]
     pub fn of_integer_literal(number: i64) -> Self {
-        let is_short = i32::try_from(number).is_ok();
-        if is_short { Self::Integer } else { Self::BigInt }
+        let fits_i32 = i32::try_from(number).is_ok();
+        if fits_i32 { Self::Integer } else { Self::BigInt }
     }
 
     #[must_use]
@@ -85,7 +85,7 @@ impl Type {
 
     #[must_use]
     pub fn common_type(self, other: Self) -> Self {
-        let width = |it| match it {
+        let promotion_rank = |it| match it {
             Self::SmallInt => 1,
             Self::Integer => 2,
             Self::BigInt => 3,
@@ -97,7 +97,8 @@ impl Type {
             _ if self == other => self,
             (Self::Date | Self::Timestamp, Self::Timestamp | Self::TimestampTz) => other,
             _ if !self.is_number() || !other.is_number() => self,
-            _ => (if width(self) < width(other) { other } else { self }).without_precision(),
+            _ => (if promotion_rank(self) < promotion_rank(other) { other } else { self })
+                .without_precision(),
         }
     }
 

@@ -46,27 +46,28 @@ impl Interval {
 
     /// Scales each field; fractional months and days spill into the next smaller unit.
     #[must_use]
-    pub fn scaled(self, by: &dyn Fn(f64) -> f64) -> Option<Self> {
-        let (months, days) = (by(f64::from(self.months)), by(f64::from(self.days)));
+    pub fn scaled(self, scale: &dyn Fn(f64) -> f64) -> Option<Self> {
+        let (months, days) = (scale(f64::from(self.months)), scale(f64::from(self.days)));
         let largest = f64::from(i32::MAX);
         let fits = |number: f64| number.is_finite() && number.abs() <= largest;
         if !fits(months) || !fits(days) {
             return None;
         }
-        let rest_days = round_to_micros((months - (months as i64) as f64) * 30.0);
-        let part = days - (days as i64) as f64 + rest_days - (rest_days as i64) as f64;
-        let mut seconds = round_to_micros(part * 86_400.0);
-        let mut whole = days as i64 + rest_days as i64;
+        let spilled_days = round_to_micros((months - (months as i64) as f64) * 30.0);
+        let day_fraction =
+            days - (days as i64) as f64 + spilled_days - (spilled_days as i64) as f64;
+        let mut seconds = round_to_micros(day_fraction * 86_400.0);
+        let mut whole_days = days as i64 + spilled_days as i64;
         if seconds.abs() >= 86_400.0 {
-            let more = (seconds / 86_400.0) as i64;
-            whole += more;
-            seconds -= more as f64 * 86_400.0;
+            let carry_days = (seconds / 86_400.0) as i64;
+            whole_days += carry_days;
+            seconds -= carry_days as f64 * 86_400.0;
         }
-        let micros = round_even(by(self.micros as f64) + seconds * MICROS_PER_SECOND as f64);
+        let micros = round_even(scale(self.micros as f64) + seconds * MICROS_PER_SECOND as f64);
         if !micros.is_finite() || micros.abs() > I64_SAFE_MAGNITUDE {
             return None;
         }
-        Self::from_parts(months as i64, whole, micros as i64)
+        Self::from_parts(months as i64, whole_days, micros as i64)
     }
 
     /// Parses input such as `1 year 2 mons -3 days 04:05:06`.
@@ -80,16 +81,16 @@ impl Interval {
                 return interval.checked_neg();
             }
             is_empty = false;
-            let (negative, plain) = match word.strip_prefix('-') {
+            let (negative, unsigned) = match word.strip_prefix('-') {
                 Some(rest) => (true, rest),
                 None => (false, word.strip_prefix('+').unwrap_or(word)),
             };
-            let part = if plain.contains(':') {
-                Self { micros: parse_time(plain).ok()?, ..Self::default() }
+            let part = if unsigned.contains(':') {
+                Self { micros: parse_time(unsigned).ok()?, ..Self::default() }
             } else {
                 // The unit may be attached, as in `5d`.
-                let end = plain.find(|it: char| it != '.' && !it.is_ascii_digit());
-                let (number, unit) = plain.split_at(end.unwrap_or(plain.len()));
+                let end = unsigned.find(|it: char| it != '.' && !it.is_ascii_digit());
+                let (number, unit) = unsigned.split_at(end.unwrap_or(unsigned.len()));
                 let unit = match (unit, words.peek()) {
                     ("", None) => "second",
                     ("", Some(next)) if next.contains(':') => return None,
@@ -104,7 +105,7 @@ impl Interval {
     }
 
     fn parse_quantity(number: &str, unit: &str) -> Option<Self> {
-    const MILLION: i64 = 1_000_000;
+        const MILLION: i64 = 1_000_000;
         let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
         if whole.len() + fraction.len() == 0 {
             return None;
@@ -112,37 +113,27 @@ impl Interval {
         let whole: i64 = if whole.is_empty() { 0 } else { whole.parse().ok()? };
         let millionths = parse_fraction(fraction)?;
         let unit = unit.to_ascii_lowercase();
-        let months = |count: i64| {
+        let months = |multiplier: i64| {
             // Fractional years round to whole months.
-            let more = if count == 1 {
-                0
-            } else {
-                (millionths * count + MILLION / 2) / MILLION
-            };
-            let rest = if count == 1 { millionths * 30 } else { 0 };
+            let extra_months =
+                if multiplier == 1 { 0 } else { (millionths * multiplier + MILLION / 2) / MILLION };
+            let day_millionths = if multiplier == 1 { millionths * 30 } else { 0 };
             let interval = Self::from_parts(
-                whole.checked_mul(count)?.checked_add(more)?,
-                rest / MILLION,
+                whole.checked_mul(multiplier)?.checked_add(extra_months)?,
+                day_millionths / MILLION,
                 0,
             )?;
-            Some(Self {
-                micros: rest % MILLION * (MICROS_PER_DAY / MILLION),
-                ..interval
-            })
+            Some(Self { micros: day_millionths % MILLION * (MICROS_PER_DAY / MILLION), ..interval })
         };
-        let days = |count: i64| {
-            let rest = millionths * count;
-            let days = whole.checked_mul(count)?.checked_add(rest / MILLION)?;
-            Self::from_parts(
-                0,
-                days,
-                rest % MILLION * (MICROS_PER_DAY / MILLION),
-            )
+        let days = |multiplier: i64| {
+            let day_millionths = millionths * multiplier;
+            let days = whole.checked_mul(multiplier)?.checked_add(day_millionths / MILLION)?;
+            Self::from_parts(0, days, day_millionths % MILLION * (MICROS_PER_DAY / MILLION))
         };
-        let micros = |count: i64| {
-            let rest =
-                (i128::from(millionths) * i128::from(count) / i128::from(MILLION)) as i64;
-            Self::from_parts(0, 0, whole.checked_mul(count)?.checked_add(rest)?)
+        let micros = |multiplier: i64| {
+            let fraction_micros =
+                (i128::from(millionths) * i128::from(multiplier) / i128::from(MILLION)) as i64;
+            Self::from_parts(0, 0, whole.checked_mul(multiplier)?.checked_add(fraction_micros)?)
         };
         match unit.as_str() {
             "century" | "centuries" => months(1_200),
@@ -168,9 +159,9 @@ impl Interval {
         let parts = [(self.months / 12, "year"), (self.months % 12, "mon"), (self.days, "day")];
         for (value, unit) in parts.into_iter().filter(|it| it.0 != 0) {
             let space = if text.is_empty() { "" } else { " " };
-            let checked_add = if previous_negative && value > 0 { "+" } else { "" };
+            let sign = if previous_negative && value > 0 { "+" } else { "" };
             let plural = if value == 1 { "" } else { "s" };
-            text += &format!("{space}{checked_add}{value} {unit}{plural}");
+            text += &format!("{space}{sign}{value} {unit}{plural}");
             previous_negative = value < 0;
         }
         if text.is_empty() || self.micros != 0 {
@@ -180,13 +171,12 @@ impl Interval {
                 _ if previous_negative => "+",
                 _ => "",
             };
-            let clock = format_time(i64::try_from(self.micros.unsigned_abs()).unwrap_or(i64::MAX));
-            text += &format!("{space}{sign}{clock}");
+            let time = format_time(i64::try_from(self.micros.unsigned_abs()).unwrap_or(i64::MAX));
+            text += &format!("{space}{sign}{time}");
         }
         text
     }
 }
-
 
 /// Removes floating-point noise.
 fn round_to_micros(number: f64) -> f64 {

@@ -3,49 +3,49 @@
 /// Takes O(text length * pattern length) time at worst.
 #[must_use]
 pub fn like(text: &str, pattern: &str, escape: Option<char>, ignore_case: bool) -> bool {
-    let is_special = |symbol: u8| {
-        symbol == b'_' || escape.is_some_and(|it| !it.is_ascii() || it as u8 == symbol)
+    let is_special = |pattern_char: u8| {
+        pattern_char == b'_' || escape.is_some_and(|it| !it.is_ascii() || it as u8 == pattern_char)
     };
     if !ignore_case && !pattern.bytes().any(is_special) {
         return matches_segments(text.as_bytes(), pattern.as_bytes());
     }
-    let same = |one: char, other: char| {
-        one == other || ignore_case && one.to_lowercase().eq(other.to_lowercase())
+    let chars_match = |left: char, right: char| {
+        left == right || ignore_case && left.to_lowercase().eq(right.to_lowercase())
     };
     let (mut text, mut pattern) = (text.chars(), pattern.chars());
     // On a mismatch, retry from the last `%`, one character later.
     let mut backtrack: Option<(core::str::Chars<'_>, core::str::Chars<'_>)> = None;
     loop {
-        let mut next = pattern.clone();
-        let is_match = match next.next() {
-            Some(symbol) if Some(symbol) == escape => {
-                let (literal, ch) = (next.next(), text.next());
-                literal.zip(ch).is_some_and(|(one, other)| same(one, other))
+        let mut remaining_pattern = pattern.clone();
+        let is_match = match remaining_pattern.next() {
+            Some(pattern_char) if Some(pattern_char) == escape => {
+                let (literal, ch) = (remaining_pattern.next(), text.next());
+                literal.zip(ch).is_some_and(|(left, right)| chars_match(left, right))
             }
             Some('%') => {
-                backtrack = Some((text.clone(), next.clone()));
+                backtrack = Some((text.clone(), remaining_pattern.clone()));
                 true
             }
             Some('_') => text.next().is_some(),
-            Some(symbol) => text.next().is_some_and(|ch| same(symbol, ch)),
+            Some(pattern_char) => text.next().is_some_and(|ch| chars_match(pattern_char, ch)),
             None if text.as_str().is_empty() => return true,
             None => false,
         };
         if is_match {
-            pattern = next;
+            pattern = remaining_pattern;
             continue;
         }
-        let Some((from, after)) = &mut backtrack else { return false };
-        if from.next().is_none() {
+        let Some((retry_text, retry_pattern)) = &mut backtrack else { return false };
+        if retry_text.next().is_none() {
             return false;
         }
-        (text, pattern) = (from.clone(), after.clone());
+        (text, pattern) = (retry_text.clone(), retry_pattern.clone());
     }
 }
 
 /// Fast path for patterns whose only wildcard is `%`.
 fn matches_segments(mut text: &[u8], pattern: &[u8]) -> bool {
-    let mut parts = pattern.split(|symbol| *symbol == b'%');
+    let mut parts = pattern.split(|pattern_char| *pattern_char == b'%');
     let first = parts.next().unwrap_or_default();
     let Some(last) = parts.next_back() else { return text == first };
     let Some(rest) = text.strip_prefix(first).and_then(|it| it.strip_suffix(last)) else {
@@ -55,7 +55,9 @@ fn matches_segments(mut text: &[u8], pattern: &[u8]) -> bool {
     for part in parts.filter(|part| !part.is_empty()) {
         let (head, tail) = (part[0], part[part.len() - 1]);
         // Prefilter on the first and last byte, without branching, before comparing the slice.
-        let is_match = |it: &[u8]| (it[0] == head) & (it[it.len() - 1] == tail) && it == part;
+        let is_match = |window: &[u8]| {
+            (window[0] == head) & (window[window.len() - 1] == tail) && window == part
+        };
         let Some(pos) = text.windows(part.len()).position(is_match) else { return false };
         text = &text[pos + part.len()..];
     }

@@ -61,7 +61,7 @@ impl Value {
     }
 
     #[must_use]
-    pub fn is_number(&self) -> bool {
+    pub fn is_number_or_null(&self) -> bool {
         matches!(self, Self::Null | Self::Integer(_) | Self::Real(_) | Self::Numeric(_))
     }
 
@@ -143,15 +143,15 @@ fn compare_int_real(integer: i64, real: f64) -> Ordering {
 }
 
 /// Non-integral decimals compare as their nearest double.
-fn compare_decimal_real(exact: &Decimal, real: f64) -> Ordering {
-    match exact.to_i64_exact() {
+fn compare_decimal_real(decimal: &Decimal, real: f64) -> Ordering {
+    match decimal.to_i64_exact() {
         Some(integer) => compare_int_real(integer, real),
-        None => compare_reals(exact.to_f64(), real),
+        None => compare_reals(decimal.to_f64(), real),
     }
 }
 
-fn compare_reals(one: f64, right: f64) -> Ordering {
-    one.partial_cmp(&right).unwrap_or_else(|| one.is_nan().cmp(&right.is_nan()))
+fn compare_reals(left: f64, right: f64) -> Ordering {
+    left.partial_cmp(&right).unwrap_or_else(|| left.is_nan().cmp(&right.is_nan()))
 }
 
 impl Ord for Value {
@@ -159,8 +159,8 @@ impl Ord for Value {
     /// must check for it first.
     #[inline]
     fn cmp(&self, other: &Self) -> Ordering {
-        if let (Self::Integer(one), Self::Integer(right)) = (self, other) {
-            return one.cmp(right);
+        if let (Self::Integer(left), Self::Integer(right)) = (self, other) {
+            return left.cmp(right);
         }
         self.compare(other)
     }
@@ -169,29 +169,31 @@ impl Ord for Value {
 impl Value {
     fn compare(&self, other: &Self) -> Ordering {
         match (self, other) {
-            (Self::Text(one), Self::Text(right)) => one.as_bytes().cmp(right.as_bytes()),
-            (Self::Real(one), Self::Real(right)) => compare_reals(*one, *right),
-            (Self::Bytes(one), Self::Bytes(right)) => one.cmp(right),
-            (Self::Integer(one), Self::Real(right)) => compare_int_real(*one, *right),
-            (Self::Real(one), Self::Integer(right)) => compare_int_real(*right, *one).reverse(),
-            (Self::Boolean(one), Self::Boolean(right)) => one.cmp(right),
-            (Self::Date(one), Self::Date(right)) => one.cmp(right),
+            (Self::Text(left), Self::Text(right)) => left.as_bytes().cmp(right.as_bytes()),
+            (Self::Real(left), Self::Real(right)) => compare_reals(*left, *right),
+            (Self::Bytes(left), Self::Bytes(right)) => left.cmp(right),
+            (Self::Integer(left), Self::Real(right)) => compare_int_real(*left, *right),
+            (Self::Real(left), Self::Integer(right)) => compare_int_real(*right, *left).reverse(),
+            (Self::Boolean(left), Self::Boolean(right)) => left.cmp(right),
+            (Self::Date(left), Self::Date(right)) => left.cmp(right),
             (
-                Self::Timestamp(one) | Self::TimestampTz(one),
+                Self::Timestamp(left) | Self::TimestampTz(left),
                 Self::Timestamp(right) | Self::TimestampTz(right),
-            ) => one.cmp(right),
-            (Self::Date(one), Self::Timestamp(right) | Self::TimestampTz(right)) => {
-                midnight(*one).cmp(right)
+            ) => left.cmp(right),
+            (Self::Date(left), Self::Timestamp(right) | Self::TimestampTz(right)) => {
+                midnight(*left).cmp(right)
             }
-            (Self::Timestamp(one) | Self::TimestampTz(one), Self::Date(right)) => {
-                one.cmp(&midnight(*right))
+            (Self::Timestamp(left) | Self::TimestampTz(left), Self::Date(right)) => {
+                left.cmp(&midnight(*right))
             }
-            (Self::Interval(one), Self::Interval(right)) => one.cmp(right),
-            (Self::Numeric(one), Self::Numeric(right)) => one.cmp(right),
-            (Self::Numeric(one), Self::Integer(right)) => one.cmp(&Decimal::from(*right)),
-            (Self::Integer(one), Self::Numeric(right)) => Decimal::from(*one).cmp(right),
-            (Self::Numeric(one), Self::Real(right)) => compare_decimal_real(one, *right),
-            (Self::Real(one), Self::Numeric(right)) => compare_decimal_real(right, *one).reverse(),
+            (Self::Interval(left), Self::Interval(right)) => left.cmp(right),
+            (Self::Numeric(left), Self::Numeric(right)) => left.cmp(right),
+            (Self::Numeric(left), Self::Integer(right)) => left.cmp(&Decimal::from(*right)),
+            (Self::Integer(left), Self::Numeric(right)) => Decimal::from(*left).cmp(right),
+            (Self::Numeric(left), Self::Real(right)) => compare_decimal_real(left, *right),
+            (Self::Real(left), Self::Numeric(right)) => {
+                compare_decimal_real(right, *left).reverse()
+            }
             _ => self.type_rank().cmp(&other.type_rank()),
         }
     }

@@ -12,14 +12,14 @@ pub fn rounded(
     mode: RoundingMode,
     dialect: Dialect,
 ) -> SqlResult<Value> {
-    let to = match digits.map(|it| cast(it, Type::BigInt, dialect)).transpose()? {
+    let places = match digits.map(|it| cast(it, Type::BigInt, dialect)).transpose()? {
         Some(Value::Integer(digits)) => digits,
         _ => 0,
     };
     Ok(match value {
         Value::Numeric(number) => {
             let max_digits = crate::limits::MAX_NUMERIC_DIGITS as i64;
-            Value::Numeric(number.rounded(to.clamp(-2 * max_digits, max_digits), mode)?)
+            Value::Numeric(number.rounded(places.clamp(-2 * max_digits, max_digits), mode)?)
         }
         // PostgreSQL defines these only for NUMERIC and doubles.
         Value::Integer(number) if !dialect.is_sqlite() && digits.is_some() => {
@@ -33,15 +33,15 @@ pub fn rounded(
         {
             Value::Real(round_even(*number))
         }
-        Value::Real(number) if number.is_finite() => Value::Real(round_real(*number, to, mode)),
+        Value::Real(number) if number.is_finite() => Value::Real(round_real(*number, places, mode)),
         value => value.clone(),
     })
 }
 
-fn round_real(number: f64, to: i64, mode: RoundingMode) -> f64 {
+fn round_real(number: f64, places: i64, mode: RoundingMode) -> f64 {
     if mode == RoundingMode::Nearest {
         // Formatting rounds ties to even; growing the magnitude by an epsilon rounds them up.
-        let digits = usize::try_from(to.clamp(0, 30)).unwrap_or(0);
+        let digits = usize::try_from(places.clamp(0, 30)).unwrap_or(0);
         let nudged = number + number * f64::EPSILON;
         return format!("{nudged:.digits$}").parse().unwrap_or(number);
     }

@@ -1,8 +1,8 @@
 //! Date, timestamp and interval arithmetic.
 
 use super::calendar::{
-    MICROS_PER_DAY, MICROS_PER_SECOND, UNIX_EPOCH_OFFSET_DAYS, add_months, civil, date_of, day_of,
-    is_in_range,
+    MICROS_PER_DAY, MICROS_PER_SECOND, UNIX_EPOCH_OFFSET_DAYS, add_months, civil_date,
+    day_number_from_ymd, is_in_range, ymd_from_day_number,
 };
 use super::{Decimal, Interval, Type, Value};
 use crate::SqlState;
@@ -11,13 +11,14 @@ use crate::operator::BinaryOp;
 use alloc::format;
 
 fn out_of_range() -> SqlError {
-    SqlError::new(SqlState::DatetimeFieldOverflow, "date/time value out of range").hint("supported years are 1 to 9999")
+    SqlError::new(SqlState::DatetimeFieldOverflow, "date/time value out of range")
+        .hint("supported years are 1 to 9999")
 }
 
 #[must_use]
-pub fn temporal_result_type(infix: BinaryOp, left: Type, right: Type) -> Option<Type> {
+pub fn temporal_result_type(op: BinaryOp, left: Type, right: Type) -> Option<Type> {
     use Type::{Date, Interval, Timestamp, TimestampTz};
-    Some(match (infix, left, right) {
+    Some(match (op, left, right) {
         (BinaryOp::Add | BinaryOp::Subtract, Date, right) if right.is_integer() => Date,
         (BinaryOp::Add, left, Date) if left.is_integer() => Date,
         (BinaryOp::Subtract, Date, Date) => Type::Integer,
@@ -35,28 +36,28 @@ pub fn temporal_result_type(infix: BinaryOp, left: Type, right: Type) -> Option<
     })
 }
 
-pub(super) fn binary_op(infix: BinaryOp, left: &Value, right: &Value) -> SqlResult<Value> {
-    let timestamp = |value: &Value| match value {
+pub(super) fn binary_op(op: BinaryOp, left: &Value, right: &Value) -> SqlResult<Value> {
+    let to_timestamp = |value: &Value| match value {
         Value::Date(day) => Some(i64::from(*day) * MICROS_PER_DAY),
         Value::Timestamp(timestamp) => Some(*timestamp),
         _ => None,
     };
-    let real = |value: &Value| match value {
+    let to_f64 = |value: &Value| match value {
         Value::Integer(number) => *number as f64,
         Value::Real(number) => *number,
         Value::Numeric(number) => number.to_f64(),
         _ => f64::NAN,
     };
-    let is_added = infix == BinaryOp::Add;
-    Ok(match (infix, left, right) {
+    let is_addition = op == BinaryOp::Add;
+    Ok(match (op, left, right) {
         (_, Value::TimestampTz(instant), _) => {
-            zoned(binary_op(infix, &Value::Timestamp(*instant), right)?)
+            to_timestamptz(binary_op(op, &Value::Timestamp(*instant), right)?)
         }
         (_, _, Value::TimestampTz(instant)) => {
-            zoned(binary_op(infix, left, &Value::Timestamp(*instant))?)
+            to_timestamptz(binary_op(op, left, &Value::Timestamp(*instant))?)
         }
         (BinaryOp::Add | BinaryOp::Subtract, Value::Date(day), Value::Integer(days)) => {
-            let days = if is_added { Some(*days) } else { days.checked_neg() };
+            let days = if is_addition { Some(*days) } else { days.checked_neg() };
             add_days(*day, days.ok_or_else(out_of_range)?)?
         }
         (BinaryOp::Add, Value::Integer(days), Value::Date(day)) => add_days(*day, *days)?,
@@ -64,71 +65,77 @@ pub(super) fn binary_op(infix: BinaryOp, left: &Value, right: &Value) -> SqlResu
             Value::Integer(i64::from(*left) - i64::from(*right))
         }
         (BinaryOp::Add | BinaryOp::Subtract, Value::Interval(left), Value::Interval(right)) => {
-            let right = if is_added { Some(*right) } else { right.checked_neg() };
+            let right = if is_addition { Some(*right) } else { right.checked_neg() };
             Value::Interval(right.and_then(|it| left.checked_add(it)).ok_or_else(out_of_range)?)
         }
         (BinaryOp::Add | BinaryOp::Subtract, instant, Value::Interval(interval))
-            if timestamp(instant).is_some() =>
+            if to_timestamp(instant).is_some() =>
         {
-            let interval = if is_added { Some(*interval) } else { interval.checked_neg() };
-            add_interval(timestamp(instant).unwrap_or(0), interval.ok_or_else(out_of_range)?)?
+            let interval = if is_addition { Some(*interval) } else { interval.checked_neg() };
+            add_interval(to_timestamp(instant).unwrap_or(0), interval.ok_or_else(out_of_range)?)?
         }
-        (BinaryOp::Add, Value::Interval(interval), instant) if timestamp(instant).is_some() => {
-            add_interval(timestamp(instant).unwrap_or(0), *interval)?
+        (BinaryOp::Add, Value::Interval(interval), instant) if to_timestamp(instant).is_some() => {
+            add_interval(to_timestamp(instant).unwrap_or(0), *interval)?
         }
         (BinaryOp::Subtract, left, right)
-            if timestamp(left).is_some() && timestamp(right).is_some() =>
+            if to_timestamp(left).is_some() && to_timestamp(right).is_some() =>
         {
-            let (left, right) = (timestamp(left).unwrap_or(0), timestamp(right).unwrap_or(0));
+            let (left, right) = (to_timestamp(left).unwrap_or(0), to_timestamp(right).unwrap_or(0));
             Value::Interval(Interval::from_micros(left - right))
         }
-        (BinaryOp::Divide, Value::Interval(_), divisor) if real(divisor) == 0.0 => {
+        (BinaryOp::Divide, Value::Interval(_), divisor) if to_f64(divisor) == 0.0 => {
             return Err(SqlError::new(SqlState::DivisionByZero, "division divisor zero"));
         }
-        (BinaryOp::Divide, Value::Interval(interval), divisor) if !real(divisor).is_nan() => {
-            Value::Interval(interval.scaled(&|it| it / real(divisor)).ok_or_else(out_of_range)?)
+        (BinaryOp::Divide, Value::Interval(interval), divisor) if !to_f64(divisor).is_nan() => {
+            Value::Interval(interval.scaled(&|it| it / to_f64(divisor)).ok_or_else(out_of_range)?)
         }
         (BinaryOp::Multiply, Value::Interval(interval), factor)
         | (BinaryOp::Multiply, factor, Value::Interval(interval))
-            if !real(factor).is_nan() =>
+            if !to_f64(factor).is_nan() =>
         {
-            Value::Interval(interval.scaled(&|it| it * real(factor)).ok_or_else(out_of_range)?)
+            Value::Interval(interval.scaled(&|it| it * to_f64(factor)).ok_or_else(out_of_range)?)
         }
         _ => {
-            let message = format!("operator {} does not exist for these types", infix.symbol());
+            let message = format!("operator {} does not exist for these types", op.symbol());
             return Err(SqlError::new(SqlState::UndefinedFunction, message));
         }
     })
 }
 
 /// Restores the TIMESTAMPTZ type of a result.
-fn zoned(value: Value) -> Value {
+fn to_timestamptz(value: Value) -> Value {
     if let Value::Timestamp(timestamp) = value { Value::TimestampTz(timestamp) } else { value }
 }
 
-fn add_days(day: i32, by: i64) -> SqlResult<Value> {
-    let day = i64::from(day).checked_add(by).and_then(|it| i32::try_from(it).ok());
+fn add_days(day: i32, days: i64) -> SqlResult<Value> {
+    let day = i64::from(day).checked_add(days).and_then(|it| i32::try_from(it).ok());
     day.filter(|it| is_in_range(i64::from(*it).saturating_mul(MICROS_PER_DAY)))
         .map(Value::Date)
         .ok_or_else(out_of_range)
 }
 
 /// Adds months (clamping the day), then days, then microseconds.
-fn add_interval(timestamp: i64, by: Interval) -> SqlResult<Value> {
+fn add_interval(timestamp: i64, interval: Interval) -> SqlResult<Value> {
     let (mut day, time_of_day) =
         (timestamp.div_euclid(MICROS_PER_DAY), timestamp.rem_euclid(MICROS_PER_DAY));
-    if by.months != 0 {
+    if interval.months != 0 {
         let start = i32::try_from(day).map_err(|_| out_of_range())?;
-        day = add_months(start, by.months).ok_or_else(out_of_range)?.into();
+        day = add_months(start, interval.months).ok_or_else(out_of_range)?.into();
     }
-    let timestamp = (day + i64::from(by.days)).checked_mul(MICROS_PER_DAY);
-    let timestamp = timestamp.and_then(|it| it.checked_add(time_of_day)?.checked_add(by.micros));
+    let timestamp = (day + i64::from(interval.days)).checked_mul(MICROS_PER_DAY);
+    let timestamp =
+        timestamp.and_then(|it| it.checked_add(time_of_day)?.checked_add(interval.micros));
     timestamp.filter(|it| is_in_range(*it)).map(Value::Timestamp).ok_or_else(out_of_range)
 }
 
 /// EXTRACT. Seconds include their fraction.
 pub fn extract_field(field: &str, value: &Value) -> SqlResult<Decimal> {
-    let unknown = || SqlError::new(SqlState::FeatureNotSupported, format!("unit \"{field}\" not supported for this type"));
+    let unsupported_unit = || {
+        SqlError::new(
+            SqlState::FeatureNotSupported,
+            format!("unit \"{field}\" not supported for this type"),
+        )
+    };
     let (day, time_of_day, months) = match value {
         Value::Date(day) => (*day, None, None),
         Value::Timestamp(timestamp) | Value::TimestampTz(timestamp) => {
@@ -139,16 +146,21 @@ pub fn extract_field(field: &str, value: &Value) -> SqlResult<Decimal> {
         Value::Interval(interval) => {
             (interval.days, Some(interval.micros), Some(i64::from(interval.months)))
         }
-        _ => return Err(SqlError::new(SqlState::UndefinedFunction, "extract requires a date, timestamp or interval")),
+        _ => {
+            return Err(SqlError::new(
+                SqlState::UndefinedFunction,
+                "extract requires a date, timestamp or interval",
+            ));
+        }
     };
     if let Some(micros) = time_of_day {
-        let of_minute = micros % (60 * MICROS_PER_SECOND);
+        let micros_of_minute = micros % (60 * MICROS_PER_SECOND);
         match field {
             "hour" => return Ok(Decimal::from(micros / (3_600 * MICROS_PER_SECOND))),
             "minute" => return Ok(Decimal::from(micros / (60 * MICROS_PER_SECOND) % 60)),
-            "second" => return Ok(Decimal::Short(of_minute, 6)),
-            "milliseconds" => return Ok(Decimal::Short(of_minute, 3)),
-            "microseconds" => return Ok(Decimal::from(of_minute)),
+            "second" => return Ok(Decimal::Short { mantissa: micros_of_minute, scale: 6 }),
+            "milliseconds" => return Ok(Decimal::Short { mantissa: micros_of_minute, scale: 3 }),
+            "microseconds" => return Ok(Decimal::from(micros_of_minute)),
             _ => {}
         }
     }
@@ -171,24 +183,24 @@ pub fn extract_field(field: &str, value: &Value) -> SqlResult<Decimal> {
                 let seconds = years * 31_557_600 + months * 30 * 86_400 + i64::from(day) * 86_400;
                 return epoch(seconds);
             }
-            _ => return Err(unknown()),
+            _ => return Err(unsupported_unit()),
         }));
     }
-    let (year, month, date) = date_of(day);
+    let (year, month, day_of_month) = ymd_from_day_number(day);
     Ok(Decimal::from(match field {
         "year" => year,
         "month" => month,
-        "day" => date,
+        "day" => day_of_month,
         "quarter" => (month - 1) / 3 + 1,
         "decade" => year / 10,
         "century" => (year + 99) / 100,
-        "dow" => civil(day).weekday().to_sunday_zero_offset().into(),
-        "isodow" => civil(day).weekday().to_monday_one_offset().into(),
-        "doy" => civil(day).day_of_year().into(),
-        "week" => civil(day).iso_week_date().week().into(),
-        "isoyear" => civil(day).iso_week_date().year().into(),
+        "dow" => civil_date(day).weekday().to_sunday_zero_offset().into(),
+        "isodow" => civil_date(day).weekday().to_monday_one_offset().into(),
+        "doy" => civil_date(day).day_of_year().into(),
+        "week" => civil_date(day).iso_week_date().week().into(),
+        "isoyear" => civil_date(day).iso_week_date().year().into(),
         "epoch" => return epoch((i64::from(day) + UNIX_EPOCH_OFFSET_DAYS) * 86_400),
-        _ => return Err(unknown()),
+        _ => return Err(unsupported_unit()),
     }))
 }
 
@@ -200,13 +212,18 @@ pub fn date_trunc(field: &str, value: &Value) -> SqlResult<Value> {
             return date_trunc(field, &Value::TimestampTz(i64::from(*day) * MICROS_PER_DAY));
         }
         Value::TimestampTz(timestamp) => {
-            return date_trunc(field, &Value::Timestamp(*timestamp)).map(zoned);
+            return date_trunc(field, &Value::Timestamp(*timestamp)).map(to_timestamptz);
         }
-        _ => return Err(SqlError::new(SqlState::UndefinedFunction, "date_trunc requires a date or timestamp")),
+        _ => {
+            return Err(SqlError::new(
+                SqlState::UndefinedFunction,
+                "date_trunc requires a date or timestamp",
+            ));
+        }
     };
     let day = i32::try_from(timestamp.div_euclid(MICROS_PER_DAY)).map_err(|_| out_of_range())?;
-    let (year, month, _) = date_of(day);
-    let unit = match field {
+    let (year, month, _) = ymd_from_day_number(day);
+    let unit_micros = match field {
         "microseconds" => 1,
         "milliseconds" => 1_000,
         "second" => MICROS_PER_SECOND,
@@ -215,17 +232,22 @@ pub fn date_trunc(field: &str, value: &Value) -> SqlResult<Value> {
         "day" => MICROS_PER_DAY,
         _ => 0,
     };
-    if unit > 0 {
-        return Ok(Value::Timestamp(timestamp - timestamp.rem_euclid(unit)));
+    if unit_micros > 0 {
+        return Ok(Value::Timestamp(timestamp - timestamp.rem_euclid(unit_micros)));
     }
     let day = match field {
-        "week" => Some(day - i32::from(civil(day).weekday().to_monday_zero_offset())),
-        "month" => day_of(year, month, 1),
-        "quarter" => day_of(year, (month - 1) / 3 * 3 + 1, 1),
-        "year" => day_of(year, 1, 1),
-        "decade" => day_of((year / 10 * 10).max(1), 1, 1),
-        "century" => day_of((year - 1) / 100 * 100 + 1, 1, 1),
-        _ => return Err(SqlError::new(SqlState::InvalidParameterValue, format!("unit \"{field}\" not recognized for type timestamp"))),
+        "week" => Some(day - i32::from(civil_date(day).weekday().to_monday_zero_offset())),
+        "month" => day_number_from_ymd(year, month, 1),
+        "quarter" => day_number_from_ymd(year, (month - 1) / 3 * 3 + 1, 1),
+        "year" => day_number_from_ymd(year, 1, 1),
+        "decade" => day_number_from_ymd((year / 10 * 10).max(1), 1, 1),
+        "century" => day_number_from_ymd((year - 1) / 100 * 100 + 1, 1, 1),
+        _ => {
+            return Err(SqlError::new(
+                SqlState::InvalidParameterValue,
+                format!("unit \"{field}\" not recognized for type timestamp"),
+            ));
+        }
     };
     let timestamp = i64::from(day.ok_or_else(out_of_range)?) * MICROS_PER_DAY;
     Some(timestamp).filter(|it| is_in_range(*it)).map(Value::Timestamp).ok_or_else(out_of_range)

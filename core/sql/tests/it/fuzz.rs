@@ -5,7 +5,7 @@ use shardlab_sql::{Cluster, Dialect, Settings, SqlState};
 use shardlab_test_scale as scale;
 use shardlab_testkit_sql::{cluster, random, typed};
 
-fn inputs() -> u64 {
+fn input_count() -> u64 {
     scale::count(1_000, 4_000)
 }
 
@@ -66,22 +66,22 @@ fn mutated_queries_do_not_panic() {
         }
     }
     let (mut accepted, mut rejected) = (0, 0);
-    for _ in 0..inputs() {
+    for _ in 0..input_count() {
         let query = generator.next_query().sql;
         let mut tokens: Vec<&str> = query.split_inclusive([' ', '(', ',']).collect();
         let is_operand =
             |token: &&str| token.starts_with(|ch: char| ch == 'x' || ch.is_ascii_digit());
         for _ in 0..=rng.below(2) {
-            let (one, other) =
+            let (pos, other_pos) =
                 (rng.below(tokens.len() as u64) as usize, rng.below(tokens.len() as u64) as usize);
             match rng.below(12) {
-                0 => tokens.swap(one, other),
-                1 if tokens.len() > 1 => drop(tokens.remove(one)),
-                2 => tokens.insert(one, tokens[other]),
-                3 => tokens.insert(one, TOKENS[rng.below(TOKENS.len() as u64) as usize]),
+                0 => tokens.swap(pos, other_pos),
+                1 if tokens.len() > 1 => drop(tokens.remove(pos)),
+                2 => tokens.insert(pos, tokens[other_pos]),
+                3 => tokens.insert(pos, TOKENS[rng.below(TOKENS.len() as u64) as usize]),
                 // Swapping operands keeps the syntax valid, which exercises the later phases.
-                _ if is_operand(&tokens[one]) && is_operand(&tokens[other]) => {
-                    tokens.swap(one, other);
+                _ if is_operand(&tokens[pos]) && is_operand(&tokens[other_pos]) => {
+                    tokens.swap(pos, other_pos);
                 }
                 _ => {}
             }
@@ -100,7 +100,7 @@ fn mutated_queries_do_not_panic() {
     }
     // Guard against a vacuous run in which the parser rejects everything.
     assert!(
-        accepted > inputs() / 8 && rejected > inputs() / 8,
+        accepted > input_count() / 8 && rejected > input_count() / 8,
         "{accepted} accepted, {rejected} rejected"
     );
 }
@@ -121,7 +121,7 @@ const EXTRA_STATEMENTS: [&str; 9] = [
 #[test]
 fn mutated_writes_do_not_panic() {
     let (mut accepted, mut rejected) = (0, 0);
-    for seed in 0..inputs() / 100 {
+    for seed in 0..input_count() / 100 {
         let mut generator = typed::StatementGenerator::new(seed);
         let mut cluster = cluster(5, "set semi_join = on; set eager_aggregate = on");
         typed::TABLES
@@ -129,8 +129,8 @@ fn mutated_writes_do_not_panic() {
             .concat()
             .iter()
             .for_each(|it| drop(cluster.run(it)));
-        for at in 0..40 {
-            let text = match at % 4 {
+        for iteration in 0..40 {
+            let text = match iteration % 4 {
                 0 => format!(
                     "rollback; alter table t1 shard by {}",
                     generator.choose(&typed::SHARDINGS)
@@ -140,9 +140,10 @@ fn mutated_writes_do_not_panic() {
                 _ => generator.next_query().sql,
             };
             let mut tokens: Vec<&str> = text.split_inclusive([' ', '(', ',']).collect();
-            let at = generator.choose(&(0..tokens.len()).collect::<Vec<_>>());
-            let others = [tokens[at], "", generator.choose(&tokens), generator.choose(&TOKENS)];
-            tokens[at] = generator.choose(&others);
+            let pos = generator.choose(&(0..tokens.len()).collect::<Vec<_>>());
+            let replacements =
+                [tokens[pos], "", generator.choose(&tokens), generator.choose(&TOKENS)];
+            tokens[pos] = generator.choose(&replacements);
             let text = tokens.concat();
             match cluster.run(&text) {
                 Ok(_) => accepted += 1,
@@ -155,14 +156,14 @@ fn mutated_writes_do_not_panic() {
         }
     }
     assert!(
-        accepted > inputs() / 20 && rejected > inputs() / 20,
+        accepted > input_count() / 20 && rejected > input_count() / 20,
         "{accepted} accepted, {rejected} rejected"
     );
 }
 
 #[test]
 fn shuffled_ddl_does_not_panic() {
-    let texts = [
+    let statements = [
         "alter table t add column c int default 1 check ( c > b )",
         "alter table t drop column a",
         "alter table t shard by hash ( b ) using vitess_hash",
@@ -177,29 +178,32 @@ fn shuffled_ddl_does_not_panic() {
         "select var_pop ( a ) over ( ) , uniform ( b , -9223372036854775808 , 1 ) from t where a = null",
         "set join_strategy = lookup",
     ];
-    let words: Vec<&str> = texts.iter().flat_map(|it| it.split(' ')).collect();
+    let vocabulary: Vec<&str> = statements.iter().flat_map(|it| it.split(' ')).collect();
     let (mut rng, mut accepted) = (Rng::derive(16, 1), 0);
-    let mut below = |count: usize| rng.below(count as u64) as usize;
-    for _ in 0..inputs() / 20 {
+    let mut random_index = |count: usize| rng.below(count as u64) as usize;
+    for _ in 0..input_count() / 20 {
         let mut cluster = cluster(
             3,
             "create table t (id serial primary key, a int, b int); insert into t values (1, 1, 0)",
         );
         for _ in 0..20 {
-            let mut text: Vec<&str> = texts[below(texts.len())].split(' ').collect();
-            let at = below(2 * text.len());
-            if let Some(word) = text.get_mut(at) {
-                *word = if word.len() == 1 {
-                    ["a", "b", "c", "id"][below(4)]
+            let mut text: Vec<&str> =
+                statements[random_index(statements.len())].split(' ').collect();
+            let pos = random_index(2 * text.len());
+            if let Some(token) = text.get_mut(pos) {
+                *token = if token.len() == 1 {
+                    ["a", "b", "c", "id"][random_index(4)]
                 } else {
-                    words[below(words.len())]
+                    vocabulary[random_index(vocabulary.len())]
                 };
             }
             match cluster.run(&text.join(" ")) {
                 Ok(_) => accepted += 1,
-                Err(error) => assert!(!error.message.contains("does not exist on this"), "{text:?}"),
+                Err(error) => {
+                    assert!(!error.message.contains("does not exist on this"), "{text:?}")
+                }
             }
         }
     }
-    assert!(accepted > inputs() / 4, "{accepted}");
+    assert!(accepted > input_count() / 4, "{accepted}");
 }

@@ -15,28 +15,28 @@ fn schema_import_keeps_hash_function_or_warns() {
         create table d (k bigint);
         { "vindexes": { "x": { "type": "xxhash" } }, "tables": { "d": { "column_vindexes": [{ "column": "k", "name": "x" }] } } }"#,
     );
-    let ends: Vec<&str> =
+    let using_clauses: Vec<&str> =
         imported.sql.lines().filter_map(|it| it.strip_prefix(") shard by hash (k)")).collect();
-    assert_eq!(ends, [" using citus;", " using postgres;", ";", " using vitess_xxhash;"]);
+    assert_eq!(using_clauses, [" using citus;", " using postgres;", ";", " using vitess_xxhash;"]);
     assert_eq!(imported.warnings.iter().map(|it| it.line).collect::<Vec<_>>(), [4]);
 }
 
 #[test]
 fn joins_across_hash_functions() {
-    for (one, _) in VendorHash::ALL {
-        for (other, _) in VendorHash::ALL {
-            let mut cluster = cluster(5, &format!("create table a (k int) shard by hash (k) using {one};
-                create table b (k bigint) shard by hash (k) using {other};
+    for (left_hash, _) in VendorHash::ALL {
+        for (right_hash, _) in VendorHash::ALL {
+            let mut cluster = cluster(5, &format!("create table a (k int) shard by hash (k) using {left_hash};
+                create table b (k bigint) shard by hash (k) using {right_hash};
                 insert into a select * from generate_series(-20, 20); insert into b select * from a"));
             let join = "set join_strategy = repartition; select count(*) from a join b using (k)";
             assert_eq!(rows(&mut cluster, join), ["41"]);
-            assert_eq!(reply(&mut cluster, join).traffic.rounds == 1, one == other);
+            assert_eq!(reply(&mut cluster, join).traffic.rounds == 1, left_hash == right_hash);
         }
     }
 }
 
 #[test]
-fn a_ring_gives_a_new_shard_its_share_and_moves_nothing_else() {
+fn adding_a_ring_shard_moves_keys_only_to_that_shard() {
     let (before, after) = (ShardingRule::ring(8), ShardingRule::ring(9));
     let moves = (0..9_000)
         .map(|it| [Value::Integer(it)])

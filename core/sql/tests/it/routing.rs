@@ -11,7 +11,7 @@ const SHOP: &str = "create table users (id int primary key, email text, age int)
     insert into users select i, 'u' || i, i % 50 from generate_series(1, 400) as i;
     insert into orders select i, i * 7 % 400 + 1 from generate_series(1, 800) as i";
 
-fn requests(cluster: &mut Cluster, text: &str) -> u64 {
+fn request_count(cluster: &mut Cluster, text: &str) -> u64 {
     reply(cluster, text).traffic.messages / 2
 }
 
@@ -22,14 +22,20 @@ fn start(cluster: &mut Cluster, session: u32, text: &str) -> Progress {
 #[test]
 fn global_index_avoids_scatter_and_adds_a_write() {
     let mut shop = cluster(16, SHOP);
-    let find = "select id from users where email = 'u7'";
-    assert_eq!(requests(&mut shop, find), 16);
+    let lookup_query = "select id from users where email = 'u7'";
+    assert_eq!(request_count(&mut shop, lookup_query), 16);
     reply(&mut shop, "create unique index by_email on users (email) global");
-    assert_eq!((requests(&mut shop, find), rows(&mut shop, find)), (2, vec!["7".into()]));
+    assert_eq!(
+        (request_count(&mut shop, lookup_query), rows(&mut shop, lookup_query)),
+        (2, vec!["7".into()])
+    );
     let no_match = "select count(*) from users where email = 'x'";
-    assert_eq!((requests(&mut shop, no_match), rows(&mut shop, no_match)), (1, vec!["0".into()]));
+    assert_eq!(
+        (request_count(&mut shop, no_match), rows(&mut shop, no_match)),
+        (1, vec!["0".into()])
+    );
     // Two keys are checked, then the row and its entry are written.
-    assert_eq!(requests(&mut shop, "insert into users values (401, 'x', 1)"), 4);
+    assert_eq!(request_count(&mut shop, "insert into users values (401, 'x', 1)"), 4);
     assert!(shop.run("insert into users values (402, 'x', 1)").is_err());
     assert!(shop.run("create unique index by_age on users (age) global").is_err());
     assert!(shop.run("create table by_email (a int)").is_err());
@@ -43,17 +49,18 @@ fn async_index_catches_up_on_refresh() {
         begin; update users set email = 'y' where id = 1; savepoint s; delete from users where id = 2; rollback to s; commit;
         begin; delete from users where id = 3; rollback;
         update users set email = 'z' where id = 1");
-    let find = "select id from users where email in ('x', 'y', 'z', 'u1', 'u2', 'u3') order by 1";
-    assert_eq!(rows(&mut shop, find), ["2", "3"]);
+    let lookup_query =
+        "select id from users where email in ('x', 'y', 'z', 'u1', 'u2', 'u3') order by 1";
+    assert_eq!(rows(&mut shop, lookup_query), ["2", "3"]);
     reply(&mut shop, "refresh index by_email");
-    assert_eq!(rows(&mut shop, find), ["1", "2", "3", "401", "402"]);
+    assert_eq!(rows(&mut shop, lookup_query), ["1", "2", "3", "401", "402"]);
     reply(&mut shop, "insert into users values (403, 'u1', 1), (404, 'y', 1)");
     assert!(shop.run("insert into users values (405, 'z', 1)").is_err());
     assert!(shop.run("alter table users shard by reference").is_err());
 }
 
 #[test]
-fn an_update_that_waited_follows_its_row_to_another_shard() {
+fn blocked_update_follows_row_moved_to_another_shard() {
     let mut shop = cluster(16, SHOP);
     reply(
         &mut shop,
@@ -82,7 +89,7 @@ fn forced_join_strategies_agree() {
 }
 
 #[test]
-fn strict_mode_refuses_the_scatters_of_one_session() {
+fn disabling_scatter_affects_only_that_session() {
     let mut shop = cluster(8, SHOP);
     reply(
         &mut shop,
@@ -104,7 +111,7 @@ fn strict_mode_refuses_the_scatters_of_one_session() {
 fn predicates_are_pushed_down() {
     let mut shop = cluster(8, SHOP);
     assert_eq!(
-        requests(
+        request_count(
             &mut shop,
             "select * from orders o, users u where u.id = o.buyer and o.buyer = 22 and o.id = 3"
         ),
@@ -119,12 +126,12 @@ fn predicates_are_pushed_down() {
         reply(&mut limited, &format!("{SHOP}; {text}"));
     }
     reply(&mut shop, "alter table users shard by range (age) at (10, 20)");
-    assert_eq!(shop.gateway().sizes("users"), Some(&[80, 80, 240, 0, 0, 0, 0, 0][..]));
-    assert_eq!(requests(&mut shop, "select * from users where age >= 10 and age < 20"), 1);
+    assert_eq!(shop.gateway().row_counts("users"), Some(&[80, 80, 240, 0, 0, 0, 0, 0][..]));
+    assert_eq!(request_count(&mut shop, "select * from users where age >= 10 and age < 20"), 1);
 }
 
 #[test]
-fn analyze_names_the_shards_that_the_plan_named() {
+fn explain_analyze_reports_actual_rows_per_shard() {
     let mut shop =
         cluster(4, &format!("{SHOP}; alter table users shard by range (age) at (10, 20, 30)"));
     let query = "select id from users where age between 15 and 21 and email <> '\"\\\n'";

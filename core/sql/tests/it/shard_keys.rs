@@ -5,11 +5,11 @@ use shardlab_sql::schema_import::import_schema;
 use shardlab_testkit_sql::{cluster, reply, rows};
 
 /// Six shards with a table of all pairs of digits.
-fn grid(by: &str) -> Cluster {
+fn digit_pair_cluster(sharding: &str) -> Cluster {
     cluster(
         6,
         &format!(
-            "create table t (a int, b int, n int, primary key (a, b)) shard by {by};
+            "create table t (a int, b int, n int, primary key (a, b)) shard by {sharding};
         insert into t select i / 10, i % 10, i from generate_series(0, 99) as i"
         ),
     )
@@ -20,7 +20,7 @@ const SUBPARTITIONS: &str = "list (a) in ((0, 1), (2)) subpartition by hash (b) 
 
 #[test]
 fn predicates_prune_shards() {
-    for (by, filter, count, shards) in [
+    for (sharding, filter, count, shards) in [
         ("hash (a, b)", "b = 2 and a = 1", 1, 1),
         ("hash (a, b)", "(a, b) = (1, 2)", 1, 1),
         ("hash (a, b)", "a = 1", 10, 6),
@@ -37,41 +37,46 @@ fn predicates_prune_shards() {
         (SUBPARTITIONS, "b = 2", 10, 3),
         (SUBPARTITIONS, "a in (0, 1) and b = 2", 2, 1),
     ] {
-        let mut cluster = grid(by);
+        let mut cluster = digit_pair_cluster(sharding);
         // A cached plan must not reuse its target shards.
         reply(&mut cluster, "select n from t where a = 9");
-        let found = reply(&mut cluster, &format!("select n from t where {filter}"));
+        let result = reply(&mut cluster, &format!("select n from t where {filter}"));
         assert_eq!(
-            (found.rows.len(), found.traffic.messages / 2),
+            (result.rows.len(), result.traffic.messages / 2),
             (count, shards),
-            "{by}: {filter}"
+            "{sharding}: {filter}"
         );
     }
 }
 
 #[test]
-fn colocated_tables_are_joined_in_place_on_the_whole_key() {
-    for by in ["hash (a, b)", "ring (a, b)", RANGES, SUBPARTITIONS] {
-        let mut cluster = grid(by);
+fn colocated_join_requires_the_whole_shard_key() {
+    for sharding in ["hash (a, b)", "ring (a, b)", RANGES, SUBPARTITIONS] {
+        let mut cluster = digit_pair_cluster(sharding);
         reply(
             &mut cluster,
             "create table u (y bigint, x int) shard by (x, y) colocate with t; insert into u select b, a from t",
         );
-        assert_eq!(cluster.gateway().sizes("t"), cluster.gateway().sizes("u"));
-        let mut moved =
-            |rest| reply(&mut cluster, &format!("select count(*) from t {rest}")).traffic.rows;
-        assert_eq!(moved("join u on a = x and y = b"), 6, "{by}");
-        assert_eq!(moved("where exists (select 1 from u where a = x and y = b)"), 6, "{by}");
+        assert_eq!(cluster.gateway().row_counts("t"), cluster.gateway().row_counts("u"));
+        let mut rows_transferred =
+            |clause| reply(&mut cluster, &format!("select count(*) from t {clause}")).traffic.rows;
+        assert_eq!(rows_transferred("join u on a = x and y = b"), 6, "{sharding}");
+        assert_eq!(
+            rows_transferred("where exists (select 1 from u where a = x and y = b)"),
+            6,
+            "{sharding}"
+        );
         assert!(
-            moved("join u on a = y and b = x") >= 200 && moved("join u on a = x") >= 200,
-            "{by}"
+            rows_transferred("join u on a = y and b = x") >= 200
+                && rows_transferred("join u on a = x") >= 200,
+            "{sharding}"
         );
     }
 }
 
 #[test]
 fn invalid_shard_keys_are_rejected() {
-    for (by, expected) in [
+    for (sharding, expected) in [
         ("(x) colocate with t", "does not match HASH (a, b) of table \"t\""),
         ("(x, s) colocate with t", "does not match"),
         ("list (x, s) in ((1))", "single-column shard key"),
@@ -81,49 +86,50 @@ fn invalid_shard_keys_are_rejected() {
         ("reference subpartition by hash (s) subpartitions 2", "both partitioning levels"),
         ("hash (x, s); alter table u drop s", "part of the shard key"),
     ] {
-        let error = grid("hash (a, b)")
-            .run(&format!("create table u (x int, s text) shard by {by}"))
-            .expect_err(by);
-        assert!(error.message.contains(expected), "{by}: {}", error.message);
+        let error = digit_pair_cluster("hash (a, b)")
+            .run(&format!("create table u (x int, s text) shard by {sharding}"))
+            .expect_err(sharding);
+        assert!(error.message.contains(expected), "{sharding}: {}", error.message);
     }
 }
 
 #[test]
-fn a_partial_index_is_read_only_if_it_has_all_rows_of_a_query() {
-    let mut cluster = grid("hash (a)");
+fn partial_index_is_used_only_if_query_implies_its_predicate() {
+    let mut cluster = digit_pair_cluster("hash (a)");
     reply(
         &mut cluster,
         "create index b_is_3 on t (n) where b = 3; create index half_n_is_2 on t (n) where n / 2.0 = 2",
     );
-    for (filter, count, read) in
+    for (filter, count, rows_scanned) in
         [("b = 3", 10, 10), ("b = 4", 10, 100), ("b = 3 and n = 13", 1, 1), ("n / 2 = 2", 2, 100)]
     {
-        cluster.work = 0;
-        let found = rows(&mut cluster, &format!("select n from t where {filter}"));
-        assert_eq!((found.len(), cluster.work), (count, read), "{filter}");
+        cluster.rows_processed = 0;
+        let result = rows(&mut cluster, &format!("select n from t where {filter}"));
+        assert_eq!((result.len(), cluster.rows_processed), (count, rows_scanned), "{filter}");
     }
     reply(&mut cluster, "create index n_is_5 on t (n) where n = 5; select a from t where n = 5");
     assert_eq!(rows(&mut cluster, "select a from t where n = 16"), ["1"]);
 }
 
 #[test]
-fn a_dump_keeps_its_partial_indexes_and_zones() {
+fn schema_import_keeps_partial_indexes_and_time_zones() {
     let imported = import_schema(
         "CREATE TABLE public.u (mail text, deleted_at timestamp with time zone);
         CREATE UNIQUE INDEX live ON public.u USING btree (mail) WHERE (deleted_at IS NULL);",
     );
     assert!(imported.warnings.is_empty(), "{:?}", imported.warnings);
     let mut cluster = cluster(3, &imported.sql);
-    let insert = "insert into u values ('a', '2024-01-01 02:00+02'), ('a', null) returning deleted_at";
+    let insert =
+        "insert into u values ('a', '2024-01-01 02:00+02'), ('a', null) returning deleted_at";
     assert_eq!(rows(&mut cluster, insert), ["2024-01-01 00:00:00+00", ""]);
     assert!(cluster.run(insert).is_err());
 }
 
 #[test]
 fn rewrites_move_fewer_rows() {
-    let mut tables = grid("hash (n)");
+    let mut cluster = digit_pair_cluster("hash (n)");
     reply(
-        &mut tables,
+        &mut cluster,
         "create table o (id int, n int); insert into o select i, i % 20 from generate_series(1, 3000) as i",
     );
     for (option, sql) in [
@@ -135,7 +141,7 @@ fn rewrites_move_fewer_rows() {
         ("semi_join", "select count(*) from t where not exists (select 1 from o where o.n = t.n)"),
     ] {
         let [off, on] =
-            ["off", "on"].map(|it| reply(&mut tables, &format!("set {option} = {it}; {sql}")));
+            ["off", "on"].map(|it| reply(&mut cluster, &format!("set {option} = {it}; {sql}")));
         assert_eq!(off.rows, on.rows, "{sql}");
         assert!(
             on.traffic.rows * 3 < off.traffic.rows,

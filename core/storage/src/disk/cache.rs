@@ -14,7 +14,7 @@ struct Slot<V> {
 #[derive(Clone, Debug)]
 pub struct BlockCache<V> {
     slots: BTreeMap<BlockAddr, Slot<V>>,
-    hand: BlockAddr,
+    clock_hand: BlockAddr,
     bytes: u64,
     capacity: u64,
 }
@@ -22,7 +22,7 @@ pub struct BlockCache<V> {
 impl<V> BlockCache<V> {
     #[must_use]
     pub fn new(capacity: u64) -> Self {
-        Self { slots: BTreeMap::new(), hand: BlockAddr::default(), bytes: 0, capacity }
+        Self { slots: BTreeMap::new(), clock_hand: BlockAddr::default(), bytes: 0, capacity }
     }
 
     #[must_use]
@@ -37,20 +37,20 @@ impl<V> BlockCache<V> {
     }
 
     pub fn put(&mut self, addr: BlockAddr, value: V, bytes: u64) {
-        let before = self.slots.insert(addr, Slot { value, bytes, referenced: true });
+        let replaced = self.slots.insert(addr, Slot { value, bytes, referenced: true });
         self.bytes += bytes;
-        self.bytes -= before.map_or(0, |slot| slot.bytes);
+        self.bytes -= replaced.map_or(0, |slot| slot.bytes);
         while self.bytes > self.capacity && self.slots.len() > 1 {
             let next =
-                self.slots.range(self.hand..).next().or_else(|| self.slots.first_key_value());
-            let Some((&at, _)) = next else { return };
-            self.hand = BlockAddr { block: at.block.wrapping_add(1), ..at };
-            let should_evict = match self.slots.get_mut(&at) {
-                Some(slot) => !core::mem::take(&mut slot.referenced) && at != addr,
+                self.slots.range(self.clock_hand..).next().or_else(|| self.slots.first_key_value());
+            let Some((&candidate, _)) = next else { return };
+            self.clock_hand = BlockAddr { block: candidate.block.wrapping_add(1), ..candidate };
+            let should_evict = match self.slots.get_mut(&candidate) {
+                Some(slot) => !core::mem::take(&mut slot.referenced) && candidate != addr,
                 None => false,
             };
             if should_evict {
-                self.evict(at);
+                self.evict(candidate);
             }
         }
     }

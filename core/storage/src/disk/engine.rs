@@ -11,9 +11,9 @@ use shardlab_base::hash::tagged;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StorageOp {
     Get(Key),
-    Put(Key, u32),
+    Put { key: Key, value_len: u32 },
     Delete(Key),
-    Scan(Key, u32),
+    Scan { start: Key, limit: u32 },
 }
 
 impl StorageOp {
@@ -21,13 +21,16 @@ impl StorageOp {
     #[must_use]
     pub fn key(self) -> Key {
         match self {
-            Self::Get(key) | Self::Put(key, _) | Self::Delete(key) | Self::Scan(key, _) => key,
+            Self::Get(key)
+            | Self::Put { key, .. }
+            | Self::Delete(key)
+            | Self::Scan { start: key, .. } => key,
         }
     }
 
     #[must_use]
     pub fn is_write(self) -> bool {
-        matches!(self, Self::Put(..) | Self::Delete(_))
+        matches!(self, Self::Put { .. } | Self::Delete(_))
     }
 }
 
@@ -39,7 +42,7 @@ pub enum StorageResponse {
     Scanned(Vec<Entry>),
 }
 
-tagged!(StorageResponse { 0 Found(a), 1 Written(a), 2 Scanned(a) });
+tagged!(StorageResponse { 0 Found(payload), 1 Written(payload), 2 Scanned(payload) });
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct IoCost {
@@ -54,21 +57,33 @@ pub enum BackgroundEvent {
     Stalled,
     Resumed,
     /// A memtable flush completed.
-    Flushed(u64),
-    CompactionStarted(u32, u64),
-    Compacted(u32, u64),
-    CheckpointStarted(u32),
-    Checkpointed(u32),
+    Flushed {
+        bytes: u64,
+    },
+    CompactionStarted {
+        source_level: u32,
+        input_bytes: u64,
+    },
+    Compacted {
+        source_level: u32,
+        output_bytes: u64,
+    },
+    CheckpointStarted {
+        pages: u32,
+    },
+    Checkpointed {
+        pages: u32,
+    },
 }
 
 tagged!(BackgroundEvent {
     0 Stalled,
     1 Resumed,
-    2 Flushed(a),
-    3 CompactionStarted(a, b),
-    4 Compacted(a, b),
-    5 CheckpointStarted(a),
-    6 Checkpointed(a),
+    2 Flushed { bytes },
+    3 CompactionStarted { source_level, input_bytes },
+    4 Compacted { source_level, output_bytes },
+    5 CheckpointStarted { pages },
+    6 Checkpointed { pages },
 });
 
 /// Output of one engine call. The caller applies `changes` in order and calls `on_write_complete`
@@ -118,12 +133,12 @@ impl DiskEngine {
     pub fn open(config: EngineConfig, bugs: StorageBugs, files: &Files) -> (Self, u64) {
         match config {
             EngineConfig::Lsm(config) => {
-                let (lsm, read) = Lsm::open(config, bugs, files);
-                (Self::Lsm(Box::new(lsm)), read)
+                let (lsm, bytes_read) = Lsm::open(config, bugs, files);
+                (Self::Lsm(Box::new(lsm)), bytes_read)
             }
             EngineConfig::Btree(config) => {
-                let (tree, read) = Btree::open(config, bugs, files);
-                (Self::Btree(Box::new(tree)), read)
+                let (tree, bytes_read) = Btree::open(config, bugs, files);
+                (Self::Btree(Box::new(tree)), bytes_read)
             }
         }
     }
@@ -131,37 +146,37 @@ impl DiskEngine {
     /// Starts an operation. `op_id` identifies the response and may be reused after it.
     pub fn submit(&mut self, op_id: u32, op: StorageOp, out: &mut EngineOutput) {
         match self {
-            Self::Lsm(it) => it.submit(op_id, op, out),
-            Self::Btree(it) => it.submit(op_id, op, out),
+            Self::Lsm(engine) => engine.submit(op_id, op, out),
+            Self::Btree(engine) => engine.submit(op_id, op, out),
         }
     }
 
     pub fn on_read_complete(&mut self, id: u32, blocks: &[Block], out: &mut EngineOutput) {
         match self {
-            Self::Lsm(it) => it.on_read_complete(id, blocks, out),
-            Self::Btree(it) => it.on_read_complete(id, blocks, out),
+            Self::Lsm(engine) => engine.on_read_complete(id, blocks, out),
+            Self::Btree(engine) => engine.on_read_complete(id, blocks, out),
         }
     }
 
     /// Reports that the oldest in-flight batch is durable.
     pub fn on_write_complete(&mut self, out: &mut EngineOutput) {
         match self {
-            Self::Lsm(it) => it.on_write_complete(out),
-            Self::Btree(it) => it.on_write_complete(out),
+            Self::Lsm(engine) => engine.on_write_complete(out),
+            Self::Btree(engine) => engine.on_write_complete(out),
         }
     }
 }
 
 /// The newest recoverable entry of each key, including tombstones still in the WAL.
 #[must_use]
-pub fn contents(config: EngineConfig, files: &Files) -> Vec<Entry> {
+pub fn recoverable_entries(config: EngineConfig, files: &Files) -> Vec<Entry> {
     let (mut engine, _) = DiskEngine::open(config, StorageBugs::default(), files);
     let (mut found, _) = Wal::recover(files, 0);
-    found.retain(|entry| entry.len.is_none());
+    found.retain(|entry| entry.value_len.is_none());
     let mut next = Some(0);
     while let Some(from) = next {
         let mut out = EngineOutput::default();
-        engine.submit(0, StorageOp::Scan(from, SCAN_BATCH), &mut out);
+        engine.submit(0, StorageOp::Scan { start: from, limit: SCAN_BATCH }, &mut out);
         next = None;
         // The engine is discarded, so its writes are ignored.
         while out.responses.is_empty() && !out.reads.is_empty() {

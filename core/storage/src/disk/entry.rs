@@ -12,13 +12,13 @@ pub struct Entry {
     /// Write sequence number.
     pub seq: u32,
     /// Value length in bytes; `None` for a tombstone.
-    pub len: Option<u32>,
+    pub value_len: Option<u32>,
 }
 
 impl Entry {
     #[must_use]
     pub fn bytes(&self) -> u64 {
-        u64::from(KEY_BYTES) + u64::from(self.len.unwrap_or(0))
+        u64::from(KEY_BYTES) + u64::from(self.value_len.unwrap_or(0))
     }
 }
 

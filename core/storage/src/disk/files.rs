@@ -31,7 +31,7 @@ pub enum Block {
     Table(Rc<SsTable>),
     Manifest(Rc<Manifest>),
     Page(Rc<Page>),
-    Root(Superblock),
+    Superblock(Superblock),
     /// Unreadable after a partial write.
     Torn,
 }
@@ -40,11 +40,13 @@ impl Block {
     #[must_use]
     pub fn bytes(&self) -> u64 {
         match self {
-            Self::WalRecord(entries) | Self::Data(entries) => BLOCK_HEADER_BYTES + entry::bytes(entries),
+            Self::WalRecord(entries) | Self::Data(entries) => {
+                BLOCK_HEADER_BYTES + entry::bytes(entries)
+            }
             Self::Table(table) => table.footer_bytes(),
             Self::Manifest(manifest) => manifest.bytes(),
             Self::Page(page) => u64::from(page.size),
-            Self::Root(_) => Superblock::BYTES,
+            Self::Superblock(_) => Superblock::BYTES,
             Self::Torn => 0,
         }
     }
@@ -103,11 +105,11 @@ impl Files {
         match change {
             FileChange::Write(addr, block) => {
                 self.bytes += block.bytes();
-                let before = self.blocks.insert(addr, block);
-                self.bytes -= before.map_or(0, |block| block.bytes());
+                let replaced = self.blocks.insert(addr, block);
+                self.bytes -= replaced.map_or(0, |block| block.bytes());
             }
             FileChange::Remove(file) => {
-                while let Some(addr) = self.first(file) {
+                while let Some(addr) = self.first_block(file) {
                     let removed = self.blocks.remove(&addr);
                     self.bytes -= removed.map_or(0, |block| block.bytes());
                 }
@@ -116,7 +118,7 @@ impl Files {
     }
 
     /// Address of the file's lowest existing block.
-    fn first(&self, file: u32) -> Option<BlockAddr> {
+    fn first_block(&self, file: u32) -> Option<BlockAddr> {
         let (addr, _) = self.blocks.range(BlockAddr { file, block: 0 }..).next()?;
         (addr.file == file).then_some(*addr)
     }

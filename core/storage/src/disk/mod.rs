@@ -13,9 +13,9 @@ pub mod engine;
 pub mod entry;
 pub mod files;
 pub mod lsm;
+pub mod pending_reads;
 #[cfg(test)]
 pub(super) mod tests;
-pub mod wait;
 pub mod wal;
 
 pub use btree::Btree;

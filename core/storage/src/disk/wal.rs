@@ -70,9 +70,9 @@ impl Wal {
     }
 
     /// Buffers a write and assigns its sequence number.
-    pub fn append(&mut self, key: Key, len: Option<u32>) -> Entry {
+    pub fn append(&mut self, key: Key, value_len: Option<u32>) -> Entry {
         self.seq += 1;
-        let entry = Entry { key, seq: self.seq, len };
+        let entry = Entry { key, seq: self.seq, value_len };
         self.batch.push(entry);
         self.unsynced.insert(key, entry.seq);
         entry
@@ -89,14 +89,14 @@ impl Wal {
     pub fn respond(
         &mut self,
         op_id: u32,
-        answer: StorageResponse,
+        response: StorageResponse,
         cost: IoCost,
         depends_on: Option<u32>,
         out: &mut EngineOutput,
     ) {
         match depends_on.filter(|_| !self.early_ack) {
-            Some(seq) => self.deferred.push_back((seq, op_id, answer, cost)),
-            None => out.responses.push((op_id, answer, cost)),
+            Some(seq) => self.deferred.push_back((seq, op_id, response, cost)),
+            None => out.responses.push((op_id, response, cost)),
         }
     }
 
@@ -120,12 +120,12 @@ impl Wal {
     /// Releases the responses that waited for writes up to `seq`.
     pub fn on_durable(&mut self, seq: u32, out: &mut EngineOutput) {
         self.unsynced.retain(|_, pending| *pending > seq);
-        let mut at = 0;
-        while let Some((depends_on, ..)) = self.deferred.get(at) {
+        let mut index = 0;
+        while let Some((depends_on, ..)) = self.deferred.get(index) {
             if *depends_on > seq {
-                at += 1;
-            } else if let Some((_, op_id, answer, cost)) = self.deferred.remove(at) {
-                out.responses.push((op_id, answer, cost));
+                index += 1;
+            } else if let Some((_, op_id, response, cost)) = self.deferred.remove(index) {
+                out.responses.push((op_id, response, cost));
             }
         }
     }

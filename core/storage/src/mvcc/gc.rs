@@ -15,32 +15,35 @@ impl Mvcc {
     #[must_use]
     pub fn watermark(&self) -> Timestamp {
         let reads = self.tasks.values().filter_map(|task| match task {
-            Task::Read(reading) => Some(reading.at),
-            Task::Write(_) | Task::Sweep(_) | Task::Remove(_) => None,
+            Task::Read(read) => Some(read.read_ts),
+            Task::Write(_) | Task::GcScan(_) | Task::GcDelete(_) => None,
         });
         let snapshots = self.snapshots.iter().copied().filter(|_| !self.ignores_snapshots);
-        reads.chain(snapshots).fold(self.now, Timestamp::min)
+        reads.chain(snapshots).fold(self.last_acked_ts, Timestamp::min)
     }
 
     /// Starts sweeps for keys that were written at or below the watermark.
     pub(super) fn collect_garbage(&mut self) {
         self.gc_watermark = self.gc_watermark.max(self.watermark());
-        while let Some((_, key)) = self.written.pop_front_if(|(at, _)| *at <= self.gc_watermark) {
+        while let Some((_, key)) =
+            self.acked_writes.pop_front_if(|(write_ts, _)| *write_ts <= self.gc_watermark)
+        {
             self.gc_pending.insert(key, ());
         }
         while self.sweeps.len() < MAX_CONCURRENT_SWEEPS {
             // Round-robin, so that hot keys cannot starve the others.
-            let round = self.gc_pending.range(self.cursor..).chain(self.gc_pending.iter());
-            let Some(key) = round.map(|(key, ())| *key).find(|key| !self.sweeps.contains_key(key))
+            let candidates = self.gc_pending.range(self.gc_cursor..).chain(self.gc_pending.iter());
+            let Some(key) =
+                candidates.map(|(key, ())| *key).find(|key| !self.sweeps.contains_key(key))
             else {
                 return;
             };
-            self.cursor = key + 1;
+            self.gc_cursor = key + 1;
             self.gc_pending.remove(&key);
             self.sweeps.insert(key, 1);
             self.enqueue(
-                StorageOp::Scan(seek_key(key, self.gc_watermark), SWEEP_BATCH),
-                Task::Sweep(key),
+                StorageOp::Scan { start: seek_key(key, self.gc_watermark), limit: SWEEP_BATCH },
+                Task::GcScan(key),
             );
         }
     }
@@ -48,23 +51,23 @@ impl Mvcc {
     /// Deletes the obsolete versions of `key` among the scanned `entries`.
     pub(super) fn sweep(&mut self, key: Key, entries: &[Entry]) {
         let version_count = entries.partition_point(|entry| decode(entry).key == key);
-        let is_deleted = version_count > 0 && decode(&entries[0]).len.is_none();
+        let is_deleted = version_count > 0 && decode(&entries[0]).value_len.is_none();
         // Remove a tombstone last, in a separate sweep, or a crash could resurrect older versions.
-        let kept = usize::from(!is_deleted || version_count > 1);
+        let retained = usize::from(!is_deleted || version_count > 1);
         if version_count == SWEEP_BATCH as usize || is_deleted && version_count > 1 {
             self.gc_pending.insert(key, ());
         }
-        for entry in entries[..version_count].iter().skip(kept) {
+        for entry in entries[..version_count].iter().skip(retained) {
             *self.sweeps.entry(key).or_default() += 1;
-            self.enqueue(StorageOp::Delete(entry.key), Task::Remove(key));
+            self.enqueue(StorageOp::Delete(entry.key), Task::GcDelete(key));
         }
         self.finish_sweep_op(key);
     }
 
     pub(super) fn finish_sweep_op(&mut self, key: Key) {
-        let left = self.sweeps.entry(key).or_default();
-        *left -= 1;
-        if *left == 0 {
+        let outstanding_ops = self.sweeps.entry(key).or_default();
+        *outstanding_ops -= 1;
+        if *outstanding_ops == 0 {
             self.sweeps.remove(&key);
         }
     }

@@ -37,25 +37,25 @@ pub enum MvccError {
 enum Task {
     Read(SnapshotRead),
     Write(Timestamp),
-    Sweep(Key),
-    Remove(Key),
+    GcScan(Key),
+    GcDelete(Key),
 }
 
 /// Every call must pass the same engine, which no other code may use.
 #[derive(Clone, Debug, Default)]
 pub struct Mvcc {
     /// The timestamp of the last acknowledged write.
-    now: Timestamp,
+    last_acked_ts: Timestamp,
     /// Versions superseded at or below this timestamp may have been collected.
     gc_watermark: Timestamp,
     snapshots: Vec<Timestamp>,
     /// Unacknowledged writes, oldest first: operation ID, version, and cost once durable.
-    writes: VecDeque<(u32, Entry, Option<IoCost>)>,
+    unacked_writes: VecDeque<(u32, Entry, Option<IoCost>)>,
     /// Acknowledged writes above the watermark.
-    written: VecDeque<(Timestamp, Key)>,
+    acked_writes: VecDeque<(Timestamp, Key)>,
     /// The set of keys that may have obsolete versions.
     gc_pending: BTreeMap<Key, ()>,
-    cursor: Key,
+    gc_cursor: Key,
     /// Outstanding GC operations for each key that is being collected.
     sweeps: BTreeMap<Key, u32>,
     tasks: BTreeMap<u32, Task>,
@@ -74,23 +74,23 @@ impl Mvcc {
     pub fn open(contents: &[Entry], bugs: StorageBugs) -> (Self, Vec<Entry>) {
         let mut mvcc = Self { ignores_snapshots: bugs.early_gc, ..Self::default() };
         let mut newest: Vec<Entry> = Vec::new();
-        for version in contents.iter().filter(|it| it.len.is_some()).map(key::decode) {
-            mvcc.now = mvcc.now.max(version.seq);
+        for version in contents.iter().filter(|it| it.value_len.is_some()).map(key::decode) {
+            mvcc.last_acked_ts = mvcc.last_acked_ts.max(version.seq);
             mvcc.versions += 1;
             let is_newest = newest.last().is_none_or(|last| last.key != version.key);
-            if !is_newest || version.len.is_none() {
+            if !is_newest || version.value_len.is_none() {
                 mvcc.gc_pending.insert(version.key, ());
             }
             newest.extend(is_newest.then_some(version));
         }
-        mvcc.gc_watermark = mvcc.now;
+        mvcc.gc_watermark = mvcc.last_acked_ts;
         (mvcc, newest)
     }
 
     /// The timestamp of the last acknowledged write.
     #[must_use]
-    pub fn now(&self) -> Timestamp {
-        self.now
+    pub fn last_acked_ts(&self) -> Timestamp {
+        self.last_acked_ts
     }
 
     /// Number of stored versions.
@@ -101,14 +101,14 @@ impl Mvcc {
 
     /// Opens a snapshot of all acknowledged writes.
     pub fn snapshot(&mut self) -> Timestamp {
-        self.snapshots.push(self.now);
-        self.now
+        self.snapshots.push(self.last_acked_ts);
+        self.last_acked_ts
     }
 
     /// Releases a snapshot, allowing versions visible only to it to be collected.
     pub fn release(&mut self, engine: &mut DiskEngine, snapshot: Timestamp) -> EngineOutput {
-        if let Some(at) = self.snapshots.iter().position(|it| *it == snapshot) {
-            self.snapshots.swap_remove(at);
+        if let Some(index) = self.snapshots.iter().position(|it| *it == snapshot) {
+            self.snapshots.swap_remove(index);
         }
         self.run(engine, 0, EngineOutput::default())
     }
@@ -120,18 +120,24 @@ impl Mvcc {
         engine: &mut DiskEngine,
         op_id: u32,
         op: StorageOp,
-        at: Option<Timestamp>,
+        timestamp: Option<Timestamp>,
     ) -> Result<EngineOutput, MvccError> {
         match op {
             _ if op.key() > key::KEY_MAX => Err(MvccError::KeyOutOfRange),
-            StorageOp::Get(key) => {
-                self.read(SnapshotRead::new(op_id, key, None, at.unwrap_or(self.now)))
-            }
-            StorageOp::Scan(key, count) => {
-                self.read(SnapshotRead::new(op_id, key, Some(count), at.unwrap_or(self.now)))
-            }
-            StorageOp::Put(key, len) => self.write(op_id, key, Some(len), at),
-            StorageOp::Delete(key) => self.write(op_id, key, None, at),
+            StorageOp::Get(key) => self.read(SnapshotRead::new(
+                op_id,
+                key,
+                None,
+                timestamp.unwrap_or(self.last_acked_ts),
+            )),
+            StorageOp::Scan { start: key, limit: count } => self.read(SnapshotRead::new(
+                op_id,
+                key,
+                Some(count),
+                timestamp.unwrap_or(self.last_acked_ts),
+            )),
+            StorageOp::Put { key, value_len: len } => self.write(op_id, key, Some(len), timestamp),
+            StorageOp::Delete(key) => self.write(op_id, key, None, timestamp),
         }?;
         Ok(self.run(engine, 0, EngineOutput::default()))
     }
@@ -152,14 +158,14 @@ impl Mvcc {
         self.run(engine, completed, EngineOutput::default())
     }
 
-    fn read(&mut self, reading: SnapshotRead) -> Result<(), MvccError> {
-        if reading.at > self.now {
+    fn read(&mut self, read: SnapshotRead) -> Result<(), MvccError> {
+        if read.read_ts > self.last_acked_ts {
             return Err(MvccError::TooNew);
         }
-        if reading.at < self.gc_watermark && !self.ignores_snapshots {
+        if read.read_ts < self.gc_watermark && !self.ignores_snapshots {
             return Err(MvccError::TooOld);
         }
-        self.enqueue(reading.next_op(), Task::Read(reading));
+        self.enqueue(read.next_op(), Task::Read(read));
         Ok(())
     }
 
@@ -167,18 +173,22 @@ impl Mvcc {
         &mut self,
         op_id: u32,
         key: Key,
-        len: Option<u32>,
-        at: Option<Timestamp>,
+        value_len: Option<u32>,
+        timestamp: Option<Timestamp>,
     ) -> Result<(), MvccError> {
-        let last = self.writes.back().map_or(self.now, |(_, version, _)| version.seq);
-        let seq = match at.unwrap_or(last + 1) {
+        let last =
+            self.unacked_writes.back().map_or(self.last_acked_ts, |(_, version, _)| version.seq);
+        let seq = match timestamp.unwrap_or(last + 1) {
             ts if ts <= last => return Err(MvccError::TooOld),
             ts if ts > key::MAX_TIMESTAMP => return Err(MvccError::TooNew),
             ts => ts,
         };
-        let version = Entry { key, seq, len };
-        self.writes.push_back((op_id, version, None));
-        self.enqueue(StorageOp::Put(key::encode(&version), len.unwrap_or(0)), Task::Write(seq));
+        let version = Entry { key, seq, value_len };
+        self.unacked_writes.push_back((op_id, version, None));
+        self.enqueue(
+            StorageOp::Put { key: key::encode(&version), value_len: value_len.unwrap_or(0) },
+            Task::Write(seq),
+        );
         Ok(())
     }
 
@@ -201,8 +211,8 @@ impl Mvcc {
             out.changes.append(&mut engine_out.changes);
             out.reads.append(&mut engine_out.reads);
             out.events.append(&mut engine_out.events);
-            for (op_id, answer, cost) in engine_out.responses.drain(..) {
-                self.on_response(op_id, &answer, cost, &mut out);
+            for (op_id, response, cost) in engine_out.responses.drain(..) {
+                self.on_response(op_id, &response, cost, &mut out);
             }
             if completed > 0 {
                 completed -= 1;
@@ -222,31 +232,32 @@ impl Mvcc {
     fn on_response(
         &mut self,
         op_id: u32,
-        answer: &StorageResponse,
+        response: &StorageResponse,
         cost: IoCost,
         out: &mut EngineOutput,
     ) {
         let entries =
-            if let StorageResponse::Scanned(entries) = answer { &entries[..] } else { &[] };
+            if let StorageResponse::Scanned(entries) = response { &entries[..] } else { &[] };
         match self.tasks.remove(&op_id) {
-            Some(Task::Read(mut reading)) => match reading.consume(entries, cost) {
-                Some(answer) => out.responses.push((reading.op_id, answer, reading.cost)),
-                None => self.enqueue(reading.next_op(), Task::Read(reading)),
+            Some(Task::Read(mut read)) => match read.consume(entries, cost) {
+                Some(response) => out.responses.push((read.op_id, response, read.cost)),
+                None => self.enqueue(read.next_op(), Task::Read(read)),
             },
-            Some(Task::Write(at)) => {
-                if let Some((.., durable)) = self.writes.iter_mut().find(|(_, it, _)| it.seq == at)
+            Some(Task::Write(write_ts)) => {
+                if let Some((.., durable)) =
+                    self.unacked_writes.iter_mut().find(|(_, it, _)| it.seq == write_ts)
                 {
                     *durable = Some(cost);
                 }
-                while let Some(&(op_id, version, Some(cost))) = self.writes.front() {
-                    self.writes.pop_front();
-                    (self.now, self.versions) = (version.seq, self.versions + 1);
-                    self.written.push_back((version.seq, version.key));
+                while let Some(&(op_id, version, Some(cost))) = self.unacked_writes.front() {
+                    self.unacked_writes.pop_front();
+                    (self.last_acked_ts, self.versions) = (version.seq, self.versions + 1);
+                    self.acked_writes.push_back((version.seq, version.key));
                     out.responses.push((op_id, StorageResponse::Written(version), cost));
                 }
             }
-            Some(Task::Sweep(key)) => self.sweep(key, entries),
-            Some(Task::Remove(key)) => {
+            Some(Task::GcScan(key)) => self.sweep(key, entries),
+            Some(Task::GcDelete(key)) => {
                 self.versions = self.versions.saturating_sub(1);
                 self.finish_sweep_op(key);
             }

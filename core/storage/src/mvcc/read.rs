@@ -7,22 +7,25 @@ use alloc::vec::Vec;
 #[derive(Clone, Debug)]
 pub(super) struct SnapshotRead {
     pub(super) op_id: u32,
-    pub(super) at: Timestamp,
+    pub(super) read_ts: Timestamp,
     pub(super) cost: IoCost,
     /// `None` for a point read.
     limit: Option<u32>,
     /// The first key whose version is not known yet.
-    next: Key,
+    resume_key: Key,
     found: Vec<Entry>,
 }
 
 impl SnapshotRead {
-    pub(super) fn new(op_id: u32, next: Key, limit: Option<u32>, at: Timestamp) -> Self {
-        Self { op_id, at, cost: IoCost::default(), limit, next, found: Vec::new() }
+    pub(super) fn new(op_id: u32, resume_key: Key, limit: Option<u32>, read_ts: Timestamp) -> Self {
+        Self { op_id, read_ts, cost: IoCost::default(), limit, resume_key, found: Vec::new() }
     }
 
     pub(super) fn next_op(&self) -> StorageOp {
-        StorageOp::Scan(seek_key(self.next, self.at), self.limit.unwrap_or(1))
+        StorageOp::Scan {
+            start: seek_key(self.resume_key, self.read_ts),
+            limit: self.limit.unwrap_or(1),
+        }
     }
 
     /// Consumes scanned entries; returns the response once complete.
@@ -32,14 +35,14 @@ impl SnapshotRead {
         let mut versions = entries.iter().map(decode);
         let Some(limit) = self.limit.map(|it| it as usize) else {
             return Some(StorageResponse::Found(
-                versions.next().filter(|it| it.key == self.next && it.len.is_some()),
+                versions.next().filter(|it| it.key == self.resume_key && it.value_len.is_some()),
             ));
         };
         for version in versions {
-            if version.key >= self.next {
-                let is_visible = version.seq <= self.at;
-                self.next = version.key + Key::from(is_visible);
-                self.found.extend(Some(version).filter(|it| is_visible && it.len.is_some()));
+            if version.key >= self.resume_key {
+                let is_visible = version.seq <= self.read_ts;
+                self.resume_key = version.key + Key::from(is_visible);
+                self.found.extend(Some(version).filter(|it| is_visible && it.value_len.is_some()));
             }
         }
         self.found.truncate(limit);

@@ -2,7 +2,7 @@
 
 use super::key::{KEY_MAX, MAX_TIMESTAMP, decode, encode};
 use super::{Mvcc, MvccError, Timestamp};
-use crate::disk::engine::contents;
+use crate::disk::engine::recoverable_entries;
 use crate::disk::tests::configs;
 use crate::disk::{
     BlockRead, DiskEngine, EngineConfig, EngineOutput, Entry, FileChange, Files, Key, StorageBugs,
@@ -27,15 +27,16 @@ struct Harness {
     history: Vec<Entry>,
     /// In-flight operations by ID, with their read timestamps.
     pending: BTreeMap<u32, (StorageOp, Timestamp)>,
-    last: Option<StorageResponse>,
+    last_response: Option<StorageResponse>,
 }
 
 impl Harness {
     fn open(config: EngineConfig, durable: Files) -> Self {
         let (engine, _) = DiskEngine::open(config, StorageBugs::default(), &durable);
-        let (mvcc, mut history) = Mvcc::open(&contents(config, &durable), StorageBugs::default());
+        let (mvcc, mut history) =
+            Mvcc::open(&recoverable_entries(config, &durable), StorageBugs::default());
         history.sort_by_key(|it| it.seq);
-        let (in_flight, reads, pending, last) = Default::default();
+        let (in_flight, reads, pending, last_response) = Default::default();
         Self {
             config,
             engine,
@@ -46,26 +47,26 @@ impl Harness {
             reads,
             history,
             pending,
-            last,
+            last_response,
         }
     }
 
-    fn model_get(&self, key: Key, at: Timestamp) -> Option<Entry> {
+    fn model_get(&self, key: Key, timestamp: Timestamp) -> Option<Entry> {
         self.history
             .iter()
-            .rfind(|it| it.key == key && it.seq <= at)
-            .filter(|it| it.len.is_some())
+            .rfind(|it| it.key == key && it.seq <= timestamp)
+            .filter(|it| it.value_len.is_some())
             .copied()
     }
 
-    fn newest(&self) -> Timestamp {
+    fn latest_ts(&self) -> Timestamp {
         self.history.last().map_or(0, |it| it.seq)
     }
 
-    fn submit(&mut self, op: StorageOp, at: Option<Timestamp>) -> Result<(), MvccError> {
+    fn submit(&mut self, op: StorageOp, timestamp: Option<Timestamp>) -> Result<(), MvccError> {
         let op_id = self.pending.keys().last().map_or(0, |last| last + 1);
-        let out = self.mvcc.submit(&mut self.engine, op_id, op, at)?;
-        self.pending.insert(op_id, (op, at.unwrap_or(self.newest())));
+        let out = self.mvcc.submit(&mut self.engine, op_id, op, timestamp)?;
+        self.pending.insert(op_id, (op, timestamp.unwrap_or(self.latest_ts())));
         self.handle_output(out);
         Ok(())
     }
@@ -79,29 +80,34 @@ impl Harness {
         out.changes.iter().for_each(|change| self.visible.apply(change.clone()));
         self.in_flight.extend(Some(out.changes).filter(|it| !it.is_empty()));
         self.reads.extend(out.reads);
-        for (op_id, answer, _) in out.responses {
-            match (self.pending.remove(&op_id).expect("duplicate or unsolicited response"), &answer) {
-                ((StorageOp::Get(key), at), _) => {
-                    assert_eq!(answer, StorageResponse::Found(self.model_get(key, at)));
+        for (op_id, response, _) in out.responses {
+            match (
+                self.pending.remove(&op_id).expect("duplicate or unsolicited response"),
+                &response,
+            ) {
+                ((StorageOp::Get(key), timestamp), _) => {
+                    assert_eq!(response, StorageResponse::Found(self.model_get(key, timestamp)));
                 }
-                ((StorageOp::Scan(from, count), at), _) => {
-                    let all = (from..KEYS).filter_map(|key| self.model_get(key, at));
+                ((StorageOp::Scan { start: from, limit: count }, timestamp), _) => {
+                    let all = (from..KEYS).filter_map(|key| self.model_get(key, timestamp));
                     assert_eq!(
-                        answer,
+                        response,
                         StorageResponse::Scanned(all.take(count as usize).collect())
                     );
                 }
-                ((op, _), StorageResponse::Written(it)) => {
+                ((op, _), StorageResponse::Written(version)) => {
                     assert_eq!(
                         op,
-                        it.len.map_or(StorageOp::Delete(it.key), |len| StorageOp::Put(it.key, len))
+                        version.value_len.map_or(StorageOp::Delete(version.key), |len| {
+                            StorageOp::Put { key: version.key, value_len: len }
+                        })
                     );
-                    assert!(it.seq > self.newest());
-                    self.history.push(*it);
+                    assert!(version.seq > self.latest_ts());
+                    self.history.push(*version);
                 }
-                (asked, _) => panic!("{asked:?}: {answer:?}"),
+                (request, _) => panic!("{request:?}: {response:?}"),
             }
-            self.last = Some(answer);
+            self.last_response = Some(response);
         }
     }
 
@@ -126,7 +132,7 @@ impl Harness {
     }
 
     /// Recovers from a crash and checks that no acknowledged version is lost.
-    fn crashed(&self, rng: &mut Rng) -> Self {
+    fn crash_and_recover(&self, rng: &mut Rng) -> Self {
         let mut files = self.durable.clone();
         for change in self.in_flight.iter().flatten().cloned() {
             match rng.below(3) {
@@ -135,16 +141,18 @@ impl Harness {
                 _ => files.apply(change.torn()),
             }
         }
-        let after = Self::open(self.config, files);
+        let recovered = Self::open(self.config, files);
         for key in 0..KEYS {
-            let is_later = after.history.iter().any(|it| it.key == key && it.seq > self.newest());
+            let has_newer_version =
+                recovered.history.iter().any(|it| it.key == key && it.seq > self.latest_ts());
             assert!(
-                is_later
-                    || after.model_get(key, MAX_TIMESTAMP) == self.model_get(key, MAX_TIMESTAMP),
+                has_newer_version
+                    || recovered.model_get(key, MAX_TIMESTAMP)
+                        == self.model_get(key, MAX_TIMESTAMP),
                 "key {key}"
             );
         }
-        after
+        recovered
     }
 }
 
@@ -158,59 +166,72 @@ fn reads_match_model_and_gc_completes() {
         for round in 1..=1_500 {
             // Key 7 is hot, so that its versions exceed one GC scan batch.
             let key = if rng.bernoulli(300_000) { 7 } else { rng.below(KEYS) };
-            let at = snapshots.get(rng.below(3) as usize).copied();
+            let timestamp = snapshots.get(rng.below(3) as usize).copied();
             match rng.below(100) {
                 0..35 => {
-                    harness.submit(StorageOp::Put(key, rng.below(20) as u32), None).expect("the operation should be accepted");
+                    harness
+                        .submit(StorageOp::Put { key, value_len: rng.below(20) as u32 }, None)
+                        .expect("the operation should be accepted");
                 }
-                35..50 => harness.submit(StorageOp::Delete(key), None).expect("the operation should be accepted"),
-                50..75 => harness.submit(StorageOp::Get(key), at).expect("the operation should be accepted"),
+                35..50 => harness
+                    .submit(StorageOp::Delete(key), None)
+                    .expect("the operation should be accepted"),
+                50..75 => harness
+                    .submit(StorageOp::Get(key), timestamp)
+                    .expect("the operation should be accepted"),
                 75..97 => {
-                    harness.submit(StorageOp::Scan(key, rng.below(9) as u32), at).expect("the operation should be accepted");
+                    harness
+                        .submit(
+                            StorageOp::Scan { start: key, limit: rng.below(9) as u32 },
+                            timestamp,
+                        )
+                        .expect("the operation should be accepted");
                 }
                 97 => snapshots.push(harness.mvcc.snapshot()),
                 _ if snapshots.is_empty() => {}
                 _ => harness.release(snapshots.swap_remove(0)),
             }
             while (harness.pending.len() > 8 || rng.bernoulli(700_000)) && harness.step(&mut rng) {}
-            let after = harness.crashed(&mut rng);
+            let recovered = harness.crash_and_recover(&mut rng);
             if round % 700 == 0 {
-                (harness, snapshots) = (after, Vec::new());
+                (harness, snapshots) = (recovered, Vec::new());
             }
         }
         snapshots.into_iter().for_each(|snapshot| harness.release(snapshot));
         harness.run_until_idle();
         let live: Vec<Entry> =
             (0..KEYS).filter_map(|key| harness.model_get(key, MAX_TIMESTAMP)).collect();
-        let left: Vec<Entry> = contents(config, &harness.durable)
+        let stored: Vec<Entry> = recoverable_entries(config, &harness.durable)
             .iter()
-            .filter(|it| it.len.is_some())
+            .filter(|it| it.value_len.is_some())
             .map(decode)
             .collect();
-        assert_eq!((harness.mvcc.versions(), left), (live.len() as u64, live), "{name} {seed}");
+        assert_eq!((harness.mvcc.versions(), stored), (live.len() as u64, live), "{name} {seed}");
     }
 }
 
 #[test]
 fn scan_key_version_encoding() {
     let versions = [0, 1, 256, KEY_MAX].map(|key| {
-        [MAX_TIMESTAMP, 256, 2, 1].map(|seq| [Some(0), None].map(|len| Entry { key, seq, len }))
+        [MAX_TIMESTAMP, 256, 2, 1]
+            .map(|seq| [Some(0), None].map(|value_len| Entry { key, seq, value_len }))
     });
     let versions = versions.as_flattened().as_flattened();
-    assert!(versions.is_sorted_by(|one, other| encode(one) < encode(other)));
+    assert!(versions.is_sorted_by(|a, b| encode(a) < encode(b)));
     for version in versions {
-        assert_eq!(decode(&Entry { key: encode(version), seq: 9, len: Some(0) }), *version);
+        assert_eq!(decode(&Entry { key: encode(version), seq: 9, value_len: Some(0) }), *version);
     }
 }
 
 /// Key 2 is written at timestamps 10 and 30. Key 4 is written at 20, deleted at 40 and rewritten at
 /// 60. Key 6 is written at 50. A snapshot at 0 prevents garbage collection.
-fn written(config: EngineConfig) -> Harness {
+fn populated_harness(config: EngineConfig) -> Harness {
     let mut harness = Harness::open(config, Files::default());
     harness.mvcc.snapshot();
-    let put = |key| StorageOp::Put(key, 1);
-    for (at, op) in (1..).zip([put(2), put(4), put(2), StorageOp::Delete(4), put(6), put(4)]) {
-        harness.submit(op, Some(10 * at)).expect("the operation should be accepted");
+    let put = |key| StorageOp::Put { key, value_len: 1 };
+    for (timestamp, op) in (1..).zip([put(2), put(4), put(2), StorageOp::Delete(4), put(6), put(4)])
+    {
+        harness.submit(op, Some(10 * timestamp)).expect("the operation should be accepted");
     }
     harness.run_until_idle();
     harness
@@ -218,7 +239,7 @@ fn written(config: EngineConfig) -> Harness {
 
 #[test]
 fn rejects_out_of_range_operations() {
-    let mut harness = written(configs()[0].1);
+    let mut harness = populated_harness(configs()[0].1);
     assert_eq!(harness.submit(StorageOp::Get(2), Some(61)), Err(MvccError::TooNew));
     assert_eq!(harness.submit(StorageOp::Delete(2), Some(60)), Err(MvccError::TooOld));
     assert_eq!(
@@ -231,14 +252,14 @@ fn rejects_out_of_range_operations() {
 }
 
 /// The timestamps of the versions that a read finds.
-fn visible_timestamps(config: EngineConfig, op: StorageOp, at: Timestamp) -> Vec<Timestamp> {
-    let mut harness = written(config);
-    harness.submit(op, Some(at)).expect("the operation should be accepted");
+fn visible_timestamps(config: EngineConfig, op: StorageOp, timestamp: Timestamp) -> Vec<Timestamp> {
+    let mut harness = populated_harness(config);
+    harness.submit(op, Some(timestamp)).expect("the operation should be accepted");
     harness.run_until_idle();
-    match harness.last {
+    match harness.last_response {
         Some(StorageResponse::Found(found)) => found.iter().map(|it| it.seq).collect(),
         Some(StorageResponse::Scanned(found)) => found.iter().map(|it| it.seq).collect(),
-        other => panic!("{other:?}"),
+        b => panic!("{b:?}"),
     }
 }
 
@@ -260,9 +281,9 @@ reads! {
     get_none: StorageOp::Get(3), 60 => [];
     get_versions: StorageOp::Get(2), 9 => [], 10 => [10], 29 => [10], 30 => [30], 60 => [30];
     get_deleted: StorageOp::Get(4), 39 => [20], 40 => [], 59 => [], 60 => [60];
-    scan_empty: StorageOp::Scan(7, 9), 60 => [];
-    scan_limit_zero: StorageOp::Scan(0, 0), 60 => [];
-    scan_all: StorageOp::Scan(0, 9), 25 => [10, 20], 60 => [30, 60, 50];
-    scan_limit: StorageOp::Scan(0, 2), 55 => [30, 50], 60 => [30, 60];
-    scan_deleted: StorageOp::Scan(3, 9), 39 => [20], 40 => [], 50 => [50];
+    scan_empty: StorageOp::Scan { start: 7, limit: 9 }, 60 => [];
+    scan_limit_zero: StorageOp::Scan { start: 0, limit: 0 }, 60 => [];
+    scan_all: StorageOp::Scan { start: 0, limit: 9 }, 25 => [10, 20], 60 => [30, 60, 50];
+    scan_limit: StorageOp::Scan { start: 0, limit: 2 }, 55 => [30, 50], 60 => [30, 60];
+    scan_deleted: StorageOp::Scan { start: 3, limit: 9 }, 39 => [20], 40 => [], 50 => [50];
 }

@@ -3,7 +3,7 @@ use shardlab::scenario::parse;
 
 #[test]
 fn warns_when_drift_makes_lease_unsafe() {
-    for (text, line) in [
+    for (text, warning_line) in [
         ("raft 3 nodes, reads lease\nat 1s drift n1 -50%", Some(2)),
         ("raft 3 nodes, reads lease\nat 1s drift leader -50%", Some(2)),
         ("raft 3 nodes, lease 140ms\nat 1s drift n1 -45%\nat 2s c1: get x by lease", Some(2)),
@@ -21,8 +21,11 @@ fn warns_when_drift_makes_lease_unsafe() {
         ("raft 3 nodes, reads lease\nnemesis drift", None),
     ] {
         let (_, diagnostics) = parse(LABS, &format!("{text}\n"));
-        let found = diagnostics.iter().find(|it| it.message.contains("can last"));
-        assert_eq!(found.map(|it| it.line), line, "{text}: {diagnostics:?}");
-        assert!(found.is_none_or(|it| it.is_warning), "excess drift should be a warning, not an error");
+        let warning = diagnostics.iter().find(|it| it.message.contains("can last"));
+        assert_eq!(warning.map(|it| it.line), warning_line, "{text}: {diagnostics:?}");
+        assert!(
+            warning.is_none_or(|it| it.is_warning),
+            "excess drift should be a warning, not an error"
+        );
     }
 }

@@ -28,7 +28,11 @@ fn key_holding_clusters_are_numbered_first() {
 fn count_after_keyword_suggests_correct_order() {
     for text in ["ring replicas 3", "ring 4 nodes, replicas 3"] {
         let (_, diagnostics) = parse(LABS, text);
-        assert_eq!(diagnostics[0].message, "expected a number of nodes, vnodes or replicas, found `replicas`; did you mean `3 replicas`?", "{text}");
+        assert_eq!(
+            diagnostics[0].message,
+            "expected a number of nodes, vnodes or replicas, found `replicas`; did you mean `3 replicas`?",
+            "{text}"
+        );
     }
 }
 

@@ -3,7 +3,7 @@ use shardlab::scenario::parse;
 
 #[test]
 fn excessive_cost_is_rejected_at_parse_time() {
-    for (text, marked) in [
+    for (text, expected_span_text) in [
         (
             "place a: maglev, 1000 nodes, 5000011 slots\nload 10 keys \"u{n}\"\nend 60s\n\
              every 5ms from 1s until 40s weight n1 2",
@@ -23,7 +23,7 @@ fn excessive_cost_is_rejected_at_parse_time() {
         let (scenario, diagnostics) = parse(LABS, text);
         assert_eq!(diagnostics.len(), 1, "{diagnostics:?}");
         let diagnostic = &diagnostics[0];
-        assert_eq!(&text[diagnostic.start as usize..diagnostic.end as usize], marked);
+        assert_eq!(&text[diagnostic.start as usize..diagnostic.end as usize], expected_span_text);
         assert!(
             !diagnostic.is_warning && diagnostic.message.contains("5,000,000,000"),
             "{diagnostic:?}"

@@ -5,10 +5,10 @@ use shardlab::scenario::{complete, parse, print};
 fn parse_assertion(assertion: &str) -> (Option<Assertion>, Vec<String>) {
     let text = format!("raft a: 3 nodes\nexpect {assertion}\n");
     let (scenario, diagnostics) = parse(LABS, &text);
-    let assertion = scenario.expectations.first().map(|item| item.assertion.clone());
+    let assertion = scenario.expectations.first().map(|expectation| expectation.assertion.clone());
     let reparsed = parse(LABS, &print(&scenario)).0;
     assert_eq!(
-        reparsed.expectations.first().map(|item| item.assertion.clone()),
+        reparsed.expectations.first().map(|expectation| expectation.assertion.clone()),
         assertion,
         "{text}"
     );
@@ -26,9 +26,9 @@ fn metric_names_accept_spaces() {
         ("read p50(a) < latency p99(a)", "read-p50(a) < p99(a)"),
         ("messages < sent bytes", "messages < sent-bytes"),
     ] {
-        let (item, diagnostics) = parse_assertion(spaced);
+        let (parsed, diagnostics) = parse_assertion(spaced);
         assert_eq!(diagnostics, [] as [String; 0], "{spaced}");
-        assert!(item.is_some() && item == parse_assertion(hyphenated).0, "{spaced}");
+        assert!(parsed.is_some() && parsed == parse_assertion(hyphenated).0, "{spaced}");
     }
 }
 
@@ -36,10 +36,7 @@ fn metric_names_accept_spaces() {
 fn invalid_metrics_get_suggestions() {
     for (assertion, message) in [
         ("staleness p98 < 2ms", "unknown metric `p98`; did you mean `p99`?"),
-        (
-            "staleness worst < 2ms",
-            "unknown metric `worst`; expected one of: p50, p99, p999, max",
-        ),
+        ("staleness worst < 2ms", "unknown metric `worst`; expected one of: p50, p99, p999, max"),
         (
             "majority-durable = 3",
             "expected a metric, found invariant `majority-durable`; write `expect majority-durable` without a \
@@ -51,8 +48,8 @@ fn invalid_metrics_get_suggestions() {
         ("staleness in 0..20", "`staleness` is a duration; add a time unit, as in `200ms`"),
         ("messages per read < 6ms", "`messages-per-read` is not a duration; remove the time unit"),
     ] {
-        let (item, diagnostics) = parse_assertion(assertion);
-        assert!(item.is_none() && diagnostics.len() == 1, "{assertion}: {diagnostics:?}");
+        let (parsed, diagnostics) = parse_assertion(assertion);
+        assert!(parsed.is_none() && diagnostics.len() == 1, "{assertion}: {diagnostics:?}");
         assert!(diagnostics[0].starts_with(message), "{assertion}: {diagnostics:?}");
     }
 }

@@ -3,14 +3,14 @@ use shardlab::scenario::interleave::*;
 use shardlab::scenario::parse;
 use std::collections::BTreeSet;
 
-const TEXT: &str = "database x = 1\nt1: read x\nafter 0ms caption \"Now.\"\nt1: write x = 2\nt2: read x\n\
+const SCENARIO: &str = "database x = 1\nt1: read x\nafter 0ms caption \"Now.\"\nt1: write x = 2\nt2: read x\n\
                     t1: commit\nt2: commit\nend 8s\nexpect serializable\n";
 
 #[test]
 fn enumerates_each_interleaving_once() {
-    let all = Interleavings::of(LABS, TEXT).expect("two sessions");
-    assert_eq!(all.total(), 10);
-    let texts: BTreeSet<String> = (0..10).map(|at| all.text(at, false)).collect();
+    let interleavings = Interleavings::from_source(LABS, SCENARIO).expect("two sessions");
+    assert_eq!(interleavings.total(), 10);
+    let texts: BTreeSet<String> = (0..10).map(|rank| interleavings.text(rank, false)).collect();
     assert_eq!(texts.len(), 10);
     for text in texts.iter() {
         assert!(text.starts_with("database x = 1\nt") && text.ends_with("\nend 8s\n"), "{text}");
@@ -26,14 +26,14 @@ fn enumerates_each_interleaving_once() {
 
 #[test]
 fn sampling_covers_all_interleavings() {
-    let all = Interleavings::of(LABS, TEXT).expect("two sessions");
+    let interleavings = Interleavings::from_source(LABS, SCENARIO).expect("two sessions");
     let mut counts: std::collections::BTreeMap<String, u32> = Default::default();
-    (0..2_000).for_each(|at| *counts.entry(all.text(at, true)).or_default() += 1);
+    (0..2_000).for_each(|seed| *counts.entry(interleavings.text(seed, true)).or_default() += 1);
     assert_eq!(counts.len(), 10);
     assert!(counts.values().all(|count| (120..300).contains(count)), "{counts:?}");
 }
 
 #[test]
 fn a_single_session_has_no_interleavings() {
-    assert!(Interleavings::of(LABS, "database x = 1\nt1: read x\nend 2s\n").is_none());
+    assert!(Interleavings::from_source(LABS, "database x = 1\nt1: read x\nend 2s\n").is_none());
 }

@@ -8,7 +8,11 @@ fn warns_about_ineffective_faults() {
         ("ring 3 nodes, 2 replicas", "jump skew wipe partition replay join leave", &[]),
         ("ring 3 nodes", "wipe corrupt lie crash", &["wipe", "corrupt", "lie"]),
         ("raft 2 nodes", "wipe tear", &["wipe"]),
-        ("raft 1 nodes", "wipe partition transfer members", &["wipe", "partition", "transfer", "members"]),
+        (
+            "raft 1 nodes",
+            "wipe partition transfer members",
+            &["wipe", "partition", "transfer", "members"],
+        ),
         ("ring 1 nodes", "one-way replay pause", &["one-way", "replay"]),
         ("ring 3 nodes", "leave crash", &["leave"]),
         ("quorum 3 nodes", "leave crash", &["leave"]),
@@ -30,9 +34,9 @@ fn warns_about_ineffective_faults() {
     ] {
         let text = format!("{cluster}\nnemesis {faults}, until 9s\nend 20s\n");
         let (_, diagnostics) = parse(LABS, &text);
-        let marked: Vec<&str> =
+        let span_texts: Vec<&str> =
             diagnostics.iter().map(|it| &text[it.start as usize..it.end as usize]).collect();
-        assert_eq!(marked, ineffective, "{text}: {diagnostics:?}");
+        assert_eq!(span_texts, ineffective, "{text}: {diagnostics:?}");
         assert!(diagnostics.iter().all(|diagnostic| diagnostic.is_warning));
     }
     let (_, diagnostics) =
@@ -52,9 +56,12 @@ fn ineffective_faults_expand_to_nothing() {
     ] {
         for seed in 1..20 {
             let text = format!("seed {seed}\n{cluster}\nnemesis {fault}, every 200ms\nend 30s\n");
-            let out = shardlab::scenario::nemesis::expand_source(LABS, &text)
+            let expanded_source = shardlab::scenario::nemesis::expand_source(LABS, &text)
                 .expect("scenario should have a nemesis");
-            assert!(!out.lines().any(|line| line.starts_with("at ")), "{out}");
+            assert!(
+                !expanded_source.lines().any(|line| line.starts_with("at ")),
+                "{expanded_source}"
+            );
         }
     }
 }

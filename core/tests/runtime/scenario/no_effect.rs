@@ -3,7 +3,7 @@ use shardlab::scenario::parse;
 
 #[test]
 fn ineffective_statements_are_diagnosed() {
-    for (text, marked, is_warning) in [
+    for (text, span_text, is_warning) in [
         ("raft 3 nodes\nat 1s weight n1 2", "weight n1 2", true),
         ("quorum 3 nodes\nat 1s weight n1 2", "weight n1 2", true),
         ("place jump, 3 nodes\nat 1s weight n1 2", "weight n1 2", true),
@@ -30,14 +30,14 @@ fn ineffective_statements_are_diagnosed() {
         ("database a: serializable, x = 10\ntraffic 5/s", "traffic 5/s", true),
     ] {
         let (_, diagnostics) = parse(LABS, text);
-        let found: Vec<_> = diagnostics
+        let actual: Vec<_> = diagnostics
             .iter()
             .map(|diagnostic| {
                 (&text[diagnostic.start as usize..diagnostic.end as usize], diagnostic.is_warning)
             })
             .collect();
-        assert!(found.len() == 1 && found[0].1 == is_warning, "{text}: {diagnostics:?}");
-        assert!(found[0].0.ends_with(marked), "{text}: {diagnostics:?}");
+        assert!(actual.len() == 1 && actual[0].1 == is_warning, "{text}: {diagnostics:?}");
+        assert!(actual[0].0.ends_with(span_text), "{text}: {diagnostics:?}");
     }
     for text in [
         "ring 3 nodes\nat 1s weight n1 2",

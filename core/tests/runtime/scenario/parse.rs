@@ -3,7 +3,7 @@ use shardlab::scenario::parse::*;
 
 #[test]
 fn diagnostics_have_spans_and_suggestions() {
-    for (text, marked, suggestion, is_warning) in [
+    for (text, span_text, suggestion, is_warning) in [
         ("network latency 1ms, bandwith 5kB/s", "bandwith", "bandwidth", false),
         ("ring a: 2 nodes\nexpect lost == 0", "==", "=", false),
         ("ring a: 2 nodes\nexpect lost => 1", "=>", ">=", false),
@@ -44,20 +44,20 @@ fn diagnostics_have_spans_and_suggestions() {
         ("ring a: 2 nodes\nend 3s\nat 5s crash n1", "at 5s crash n1", "", true),
     ] {
         let (_, diagnostics) = parse(LABS, text);
-        let found: Vec<_> = diagnostics
+        let actual: Vec<_> = diagnostics
             .iter()
             .map(|diagnostic| {
-                let marked = &text[diagnostic.start as usize..diagnostic.end as usize];
-                (marked, diagnostic.suggestion.as_deref().unwrap_or(""), diagnostic.is_warning)
+                let span_text = &text[diagnostic.start as usize..diagnostic.end as usize];
+                (span_text, diagnostic.suggestion.as_deref().unwrap_or(""), diagnostic.is_warning)
             })
             .collect();
-        assert_eq!(found, [(marked, suggestion, is_warning)], "{text}");
+        assert_eq!(actual, [(span_text, suggestion, is_warning)], "{text}");
     }
 }
 
 #[test]
 fn none_resets_every_option() {
-    for (none, same) in [
+    for (with_none, equivalent) in [
         ("disk n1 write none, sync none, fails none", "disk n1 write 0ms, sync 0ms, fails 0%"),
         ("disk lie none", "disk honest"),
         ("node n1 slow none", "node n1 slow 1x"),
@@ -76,7 +76,7 @@ fn none_resets_every_option() {
             assert!(diagnostics.is_empty(), "{text}: {diagnostics:?}");
             scenario.statements[0].command.clone()
         };
-        assert_eq!(command(none), command(same), "{none}");
+        assert_eq!(command(with_none), command(equivalent), "{with_none}");
     }
 }
 

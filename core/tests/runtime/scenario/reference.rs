@@ -38,15 +38,25 @@ fn search_matches_keyword_description_and_section() {
 
 #[test]
 fn percentiles_document_their_error() {
-    let meaning = |word: &str| {
-        let mut all = reference(LABS).into_iter().flat_map(|item| item.entries);
-        all.rfind(|item| item.keyword == word).expect("metric should be documented").description
+    let description_of = |keyword: &str| {
+        let mut entries = reference(LABS).into_iter().flat_map(|item| item.entries);
+        entries
+            .rfind(|item| item.keyword == keyword)
+            .expect("metric should be documented")
+            .description
     };
-    for (word, plain) in metrics(LABS) {
+    for (keyword, short_description) in metrics(LABS) {
         let is_bucketed =
-            word.split('-').any(|part| matches!(part, "p50" | "p99" | "p999" | "max"));
-        assert_eq!(meaning(word).ends_with("up to 3.1 % too high"), is_bucketed, "{word}");
-        assert!(!is_bucketed || meaning(word).starts_with(plain), "{word}");
+            keyword.split('-').any(|part| matches!(part, "p50" | "p99" | "p999" | "max"));
+        assert_eq!(
+            description_of(keyword).ends_with("up to 3.1 % too high"),
+            is_bucketed,
+            "{keyword}"
+        );
+        assert!(
+            !is_bucketed || description_of(keyword).starts_with(short_description),
+            "{keyword}"
+        );
     }
 }
 
@@ -57,7 +67,7 @@ fn every_command_is_listed_once() {
     let commands = sections.iter().filter(|it| it.title == "Lab-specific commands");
     let mut listed =
         Vec::from_iter(statements.chain(commands).flat_map(|it| &it.entries).map(|it| it.keyword));
-    let mut expected = Vec::from_iter(statement_keywords(LABS).map(|(word, _)| word));
+    let mut expected = Vec::from_iter(statement_keywords(LABS).map(|(keyword, _)| keyword));
     listed.sort_unstable();
     expected.sort_unstable();
     expected.dedup();
@@ -70,16 +80,16 @@ fn every_example_parses() {
     for section in reference(LABS) {
         for entry in section.entries {
             assert!(!entry.description.is_empty(), "{}", entry.keyword);
-            assert!(entry.line.contains(entry.keyword), "{}: {}", entry.keyword, entry.line);
+            assert!(entry.example.contains(entry.keyword), "{}: {}", entry.keyword, entry.example);
             let first_diagnostic = |preamble: &&str| {
-                let diagnostics = parse(LABS, &format!("{preamble}{}\n", entry.line)).1;
+                let diagnostics = parse(LABS, &format!("{preamble}{}\n", entry.example)).1;
                 diagnostics.into_iter().next().map(|item| item.message)
             };
             let examples = LABS.keywords(|lab| lab.examples).map(|(_, line)| format!("{line}\n"));
-            let mut all: Vec<_> = PREAMBLES.iter().map(first_diagnostic).collect();
-            all.extend(examples.map(|preamble| first_diagnostic(&preamble.as_str())));
-            if all.iter().all(Option::is_some) {
-                invalid_examples.push((entry.line, all));
+            let mut diagnostics: Vec<_> = PREAMBLES.iter().map(first_diagnostic).collect();
+            diagnostics.extend(examples.map(|preamble| first_diagnostic(&preamble.as_str())));
+            if diagnostics.iter().all(Option::is_some) {
+                invalid_examples.push((entry.example, diagnostics));
             }
         }
     }

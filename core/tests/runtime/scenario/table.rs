@@ -14,10 +14,9 @@ fn parses_table_definition() {
     assert_eq!(users.queries.len(), 2);
 }
 
-
 #[test]
 fn invalid_tables_are_diagnosed() {
-    let table = "table t: id 8B, a 4B\n";
+    let valid_table = "table t: id 8B, a 4B\n";
     for (text, expected) in [
         ("table", "found end of line"),
         ("table t", "expected `:`"),
@@ -42,5 +41,5 @@ fn invalid_tables_are_diagnosed() {
             "{text}: {diagnostics:?}"
         );
     }
-    assert!(parse(LABS, table).1.is_empty());
+    assert!(parse(LABS, valid_table).1.is_empty());
 }

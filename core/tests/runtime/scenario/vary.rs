@@ -8,11 +8,11 @@ fn first_variant(text: &str) -> String {
 #[test]
 fn each_value_yields_a_variant() {
     let text = "vary nodes 1..8\nraft a: 3 nodes, reads log\nring b: 3 nodes, 3 replicas\nexpect nodes = 3\n";
-    let all = variants(LABS, text);
-    let values: Vec<&str> = all.iter().map(|(value, _)| value.as_str()).collect();
+    let generated = variants(LABS, text);
+    let values: Vec<&str> = generated.iter().map(|(value, _)| value.as_str()).collect();
     assert_eq!(values, ["1", "2", "4", "8"]);
     assert_eq!(
-        all[3].1,
+        generated[3].1,
         "raft a: 8 nodes, reads log\nring b: 8 nodes, 3 replicas\nexpect nodes = 3\n"
     );
 }

@@ -5,18 +5,19 @@ use super::*;
 #[test]
 fn last_voter_leave_is_rejected_once() {
     let session = run_to_end("raft 1 node\nend 5s\nat 2s leave n1\n");
-    let notes = session.lanes().notes;
-    let messages: Vec<_> = notes.iter().filter(|mark| mark.text.contains("leave no voters")).collect();
-    assert_eq!(messages.len(), 1, "{notes:?}");
+    let markers = session.lanes().protocol_events;
+    let messages: Vec<_> =
+        markers.iter().filter(|marker| marker.text.contains("leave no voters")).collect();
+    assert_eq!(messages.len(), 1, "{markers:?}");
     assert_eq!(messages[0].text, "n1 rejects the command: the change would leave no voters");
 }
 
 #[test]
 fn each_invalid_command_is_rejected() {
     let text = "raft 3 nodes, 1 learner\nend 5s\nat 2s transfer leader to n4\nat 3s transfer leader to n4\n";
-    let notes = run_to_end(text).lanes().notes;
-    let messages = notes.iter().filter(|mark| mark.text.contains("the node is not a voter"));
-    assert_eq!(messages.count(), 2, "{notes:?}");
+    let markers = run_to_end(text).lanes().protocol_events;
+    let messages = markers.iter().filter(|marker| marker.text.contains("the node is not a voter"));
+    assert_eq!(messages.count(), 2, "{markers:?}");
 }
 
 #[test]
@@ -30,8 +31,10 @@ fn fixed_membership_labs_warn_on_join_and_leave() {
         ("raft 3 nodes\nat 1s leave n2\n", false),
     ] {
         let session = run_to_end(&format!("end 2s\n{text}"));
-        let warned =
-            session.diagnostics().iter().any(|it| it.message.contains("membership and weights are fixed"));
+        let warned = session
+            .diagnostics()
+            .iter()
+            .any(|it| it.message.contains("membership and weights are fixed"));
         assert_eq!(warned, expect_warning, "{text}");
     }
     let may_leave = |text: &str| -> Vec<String> {
@@ -50,9 +53,10 @@ fn leave_waits_for_crashed_node() {
     assert!(session.verdicts().iter().all(|verdict| verdict.holds == Some(true)));
     session.seek(Time(7_500_000));
     let nodes = session.snapshot().nodes;
-    let controller = nodes.iter().find(|node| node.name == "controller").expect("ring should have a controller");
-    let next = controller.state.iter().find(|(label, _)| label == "Queued tasks");
-    assert_eq!(next.map(|(_, value)| &**value), Some("n2 leaves (blocked by n2)"));
+    let controller =
+        nodes.iter().find(|node| node.name == "controller").expect("ring should have a controller");
+    let next_change = controller.state.iter().find(|(label, _)| label == "Queued tasks");
+    assert_eq!(next_change.map(|(_, value)| &**value), Some("n2 leaves (blocked by n2)"));
     // With replication, other replicas supply the data.
     let replicated =
         text.replace("ring 3 nodes", "ring 4 nodes, 2 replicas").replace("at 8s restart n2\n", "");
@@ -62,18 +66,19 @@ fn leave_waits_for_crashed_node() {
 
 #[test]
 fn move_treats_number_as_shard_id() {
-    let moved = |target: &str| {
+    let moved_shard = |target: &str| {
         let text =
             format!("shards 3 machines, 2 groups, 4 shards\nend 3s\nat 2s move {target} to g2\n");
         let session = run_to_end(&text);
-        let all = session.events(0, session.seq_after(session.end()));
-        all.into_iter()
+        let events = session.events(0, session.seq_after(session.end()));
+        events
+            .into_iter()
             .filter(|event| event.kind == "configured")
             .find_map(|event| event.text.strip_suffix(" to g2").map(String::from))
     };
-    let [by_number, by_name] = [moved("0"), moved("s0")];
+    let [by_number, by_name] = [moved_shard("0"), moved_shard("s0")];
     assert!(by_number.as_ref().is_some_and(|message| message.ends_with("s0")), "{by_number:?}");
     assert_eq!(by_number, by_name);
     // Anything else is a key.
-    assert_ne!(moved("\"user:7\""), None);
+    assert_ne!(moved_shard("\"user:7\""), None);
 }

@@ -1,7 +1,7 @@
 use shardlab::LABS;
 use shardlab::session::{PeriodStats, Session, Time};
 
-const TEXT: &str = "\
+const SCENARIO: &str = "\
 end      6s
 raft     a: 3 nodes
 load     50 keys \"user:{n}\"
@@ -19,31 +19,31 @@ fn run_with_series(text: &str) -> Session {
 
 #[test]
 fn before_and_after_sum_to_whole_run() {
-    let session = run_with_series(TEXT);
-    let whole = &session.before_after(Time::ZERO, Time::ZERO)[0];
-    assert_eq!(whole.before, PeriodStats::default());
-    assert!(whole.after.completed > 800);
+    let session = run_with_series(SCENARIO);
+    let whole_run = &session.before_after(Time::ZERO, Time::ZERO)[0];
+    assert_eq!(whole_run.before, PeriodStats::default());
+    assert!(whole_run.after.completed > 800);
     let metric_value = |name: &str| {
         let final_metrics = session.final_metrics();
         final_metrics.iter().find(|metric| metric.name == name).map_or(-1, |metric| metric.value)
     };
-    let times = whole.after.percentiles.unwrap_or_default().map(|it| it.0 as i64);
-    assert_eq!(times, [metric_value("p50"), metric_value("p99"), metric_value("p999")]);
-    assert_eq!(whole.after.mean.0 as i64, metric_value("latency"));
-    for at in [1, 1_234_567, 3_000_000, 5_999_999] {
-        let both = &session.before_after(Time::ZERO, Time(at))[0];
-        let sum = |field: fn(&PeriodStats) -> u64| field(&both.before) + field(&both.after);
-        assert_eq!(sum(|it| it.completed), whole.after.completed);
-        assert_eq!(sum(|it| it.failed), whole.after.failed);
-        assert_eq!(sum(|it| it.duration.0), whole.after.duration.0);
+    let percentiles = whole_run.after.percentiles.unwrap_or_default().map(|it| it.0 as i64);
+    assert_eq!(percentiles, [metric_value("p50"), metric_value("p99"), metric_value("p999")]);
+    assert_eq!(whole_run.after.mean.0 as i64, metric_value("latency"));
+    for split_micros in [1, 1_234_567, 3_000_000, 5_999_999] {
+        let periods = &session.before_after(Time::ZERO, Time(split_micros))[0];
+        let sum = |field: fn(&PeriodStats) -> u64| field(&periods.before) + field(&periods.after);
+        assert_eq!(sum(|it| it.completed), whole_run.after.completed);
+        assert_eq!(sum(|it| it.failed), whole_run.after.failed);
+        assert_eq!(sum(|it| it.duration.0), whole_run.after.duration.0);
     }
 }
 
 #[test]
 fn warm_up_can_be_excluded() {
-    let session = run_with_series(TEXT);
-    let p99 = |from| {
-        session.before_after(Time(from), Time(3_000_000))[0]
+    let session = run_with_series(SCENARIO);
+    let p99 = |start_micros| {
+        session.before_after(Time(start_micros), Time(3_000_000))[0]
             .before
             .percentiles
             .map_or(0, |it| it[1].0)
@@ -53,7 +53,8 @@ fn warm_up_can_be_excluded() {
 
 #[test]
 fn slowdown_shows_after_split_point() {
-    let both = &run_with_series(TEXT).before_after(Time::ZERO, Time(3_000_000))[0];
-    let median = |half: &PeriodStats| half.percentiles.map_or(0, |times| times[0].0);
-    assert!(median(&both.after) > median(&both.before) * 3, "{both:?}");
+    let periods = &run_with_series(SCENARIO).before_after(Time::ZERO, Time(3_000_000))[0];
+    let median =
+        |period: &PeriodStats| period.percentiles.map_or(0, |percentiles| percentiles[0].0);
+    assert!(median(&periods.after) > median(&periods.before) * 3, "{periods:?}");
 }

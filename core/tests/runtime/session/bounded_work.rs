@@ -56,13 +56,16 @@ fn compute_does_bounded_work_per_call() {
         incremental.seek(Time(1_500_000));
         let (mut calls, mut max_work) = (0, 0);
         loop {
-            let (before, view) = (work_done(&incremental), incremental.view().work());
+            let (work_before, view_work_before) =
+                (work_done(&incremental), incremental.view().work());
             let done = incremental.compute(400);
-            max_work = max_work.max(work_done(&incremental).saturating_sub(before));
+            max_work = max_work.max(work_done(&incremental).saturating_sub(work_before));
             // The view may jump to a checkpoint; replay from there is bounded too.
-            let checkpoint = incremental.timeline().checkpoint_at(incremental.view().now()).work();
+            let checkpoint_work =
+                incremental.timeline().checkpoint_at(incremental.view().now()).work();
             assert!(
-                incremental.view().work().saturating_sub(view.max(checkpoint)) <= MAX_WORK_PER_CALL,
+                incremental.view().work().saturating_sub(view_work_before.max(checkpoint_work))
+                    <= MAX_WORK_PER_CALL,
                 "{text}"
             );
             calls += 1;
@@ -79,10 +82,10 @@ fn compute_does_bounded_work_per_call() {
         assert_eq!(incremental.hash(), eager.hash(), "{text}");
         eager.seek(Time(1_500_000));
         assert_eq!(incremental.view().world.hash(), eager.view().world.hash(), "{text}");
-        let rows = |session: &Session| -> Vec<_> {
+        let metric_values = |session: &Session| -> Vec<_> {
             session.metrics().into_iter().map(|it| (it.name, it.value)).collect()
         };
-        assert_eq!(rows(&incremental), rows(&eager), "{text}");
+        assert_eq!(metric_values(&incremental), metric_values(&eager), "{text}");
     }
 }
 

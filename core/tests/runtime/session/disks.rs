@@ -22,12 +22,12 @@ fn fake_sync_loses_data_only_on_crash() {
     let crash_all = "at 1030ms crash n1 n2 n3 n4 n5\nat 2s restart n1 n2 n3 n4 n5\nexpect durable";
     assert_eq!(holds(&text.replace("expect durable", crash_all)), Some(false));
     // After the real sync, the write survives.
-    let later = crash_all.replace("1030ms", "1900ms");
-    assert_eq!(holds(&text.replace("expect durable", &later)), Some(true));
+    let crash_after_sync = crash_all.replace("1030ms", "1900ms");
+    assert_eq!(holds(&text.replace("expect durable", &crash_after_sync)), Some(true));
 }
 
 #[test]
-fn stored_is_untested_with_fake_syncs() {
+fn stored_invariant_is_untested_with_fake_syncs() {
     let verdict_with = |disk_options: &str| {
         let text = format!(
             "raft 3 nodes\n{disk_options}end 4s\nat 1s c1: put x 1\nat 2s c1: put y 2\nexpect majority-durable\n"
@@ -35,7 +35,11 @@ fn stored_is_untested_with_fake_syncs() {
         run_to_end(&text).verdicts().pop().expect("scenario should have a verdict")
     };
     assert_eq!(verdict_with("").holds, Some(true));
-    let lying = verdict_with("disk lie 2s\n");
-    assert!(lying.is_untested(), "{lying:?}");
-    assert!(lying.reason.contains("checked against fault-free disks"), "{}", lying.reason);
+    let fake_sync_verdict = verdict_with("disk lie 2s\n");
+    assert!(fake_sync_verdict.is_untested(), "{fake_sync_verdict:?}");
+    assert!(
+        fake_sync_verdict.reason.contains("checked against fault-free disks"),
+        "{}",
+        fake_sync_verdict.reason
+    );
 }

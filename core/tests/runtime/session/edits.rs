@@ -43,18 +43,18 @@ const LINE_TEMPLATES: [&str; 26] = [
 
 fn random_line(rng: &mut Rng) -> String {
     // Prefer timed statements, whose edits let the session reuse a prefix of the run.
-    let at = match rng.below(4) {
+    let index = match rng.below(4) {
         0 => rng.below(LINE_TEMPLATES.len() as u64),
         _ => rng.below(TIMED_TEMPLATE_COUNT),
     };
-    let mut text = String::from(LINE_TEMPLATES[at as usize]).replace('\t', " ");
+    let mut text = String::from(LINE_TEMPLATES[index as usize]).replace('\t', " ");
     while let Some((before, rest)) = text.split_once('{') {
-        let filled = match rest.as_bytes().first() {
+        let replacement = match rest.as_bytes().first() {
             Some(b't') => format!("{}ms", rng.between(1, 48) * 100 + rng.below(2) * 37),
             Some(b'd') => format!("{}ms", rng.between(1, 30) * 100),
             _ => format!("{}", rng.between(1, 3)),
         };
-        text = format!("{before}{filled}{}", &rest[2..]);
+        text = format!("{before}{replacement}{}", &rest[2..]);
     }
     text
 }
@@ -71,8 +71,9 @@ fn random_scenario(rng: &mut Rng) -> Vec<String> {
         rng.below(1_000)
     );
     let mut lines: Vec<String> = header.lines().map(String::from).collect();
-    let usual = ["when crashed again caption \"down\"", "after 900ms restart n2", "at 2s crash n2"];
-    lines.extend(usual.map(String::from));
+    let common_lines =
+        ["when crashed again caption \"down\"", "after 900ms restart n2", "at 2s crash n2"];
+    lines.extend(common_lines.map(String::from));
     for _ in 0..rng.between(3, 10) {
         lines.push(random_line(rng));
     }
@@ -84,16 +85,17 @@ fn random_scenario(rng: &mut Rng) -> Vec<String> {
 fn random_edit(rng: &mut Rng, lines: &[String]) -> Vec<String> {
     let mut lines = lines.to_vec();
     // Leave the header alone: changing it would discard the whole run.
-    let position = |rng: &mut Rng, len: usize| HEADER_LINES + rng.below((len - HEADER_LINES) as u64) as usize;
+    let position =
+        |rng: &mut Rng, len: usize| HEADER_LINES + rng.below((len - HEADER_LINES) as u64) as usize;
     for _ in 0..rng.between(1, 2) {
-        let at = position(rng, lines.len());
+        let index = position(rng, lines.len());
         match rng.below(4) {
-            0 => lines.insert(at, random_line(rng)),
-            1 if lines.len() > HEADER_LINES + 1 => drop(lines.remove(at)),
-            2 => lines[at] = random_line(rng),
+            0 => lines.insert(index, random_line(rng)),
+            1 if lines.len() > HEADER_LINES + 1 => drop(lines.remove(index)),
+            2 => lines[index] = random_line(rng),
             _ => {
                 let other = position(rng, lines.len());
-                lines.swap(at, other);
+                lines.swap(index, other);
             }
         }
     }
@@ -108,11 +110,11 @@ fn run_to_end(text: &str) -> Session {
 
 fn assert_same(edited: &Session, fresh: &Session, text: &str) {
     assert_eq!(edited.now(), fresh.now(), "{text}");
-    for (one, other) in
+    for (edited_run, fresh_run) in
         [(edited.view(), fresh.view()), (edited.timeline().frontier(), fresh.timeline().frontier())]
     {
-        assert_eq!(one.world.hash(), other.world.hash(), "{text}");
-        assert_eq!(one.pending(), other.pending(), "{text}");
+        assert_eq!(edited_run.world.hash(), fresh_run.world.hash(), "{text}");
+        assert_eq!(edited_run.trigger_state(), fresh_run.trigger_state(), "{text}");
     }
     assert_eq!(edited.verdicts(), fresh.verdicts(), "{text}");
     assert_eq!(edited.lanes(), fresh.lanes(), "{text}");
@@ -122,7 +124,7 @@ fn assert_same(edited: &Session, fresh: &Session, text: &str) {
 fn random_edits_match_fresh_runs() {
     let mut rng = Rng::derive(11, 14);
     // Coverage: edits that reused a checkpoint, had pending triggers, or had fired triggers.
-    let (mut reused, mut waiting, mut fired) = (0, 0, 0);
+    let (mut reused_checkpoints, mut with_pending_triggers, mut with_fired_triggers) = (0, 0, 0);
     for _ in 0..150 {
         let mut lines = random_scenario(&mut rng);
         let mut session = Session::open(LABS, &lines.join("\n"));
@@ -131,42 +133,45 @@ fn random_edits_match_fresh_runs() {
             if rng.bernoulli(500_000) {
                 while !session.compute(2_000) {}
             }
-            let next = random_edit(&mut rng, &lines);
-            let (old, new) = (lines.join("\n"), next.join("\n"));
+            let edited_lines = random_edit(&mut rng, &lines);
+            let (old, new) = (lines.join("\n"), edited_lines.join("\n"));
             let (scenario, _) = scenario::parse(LABS, &new);
             let script = Script::new(
                 scenario,
                 session.script().files.clone(),
                 key_cache::KeyCache::default(),
             );
-            if let Some(Time(moment @ 1..)) = session.script().divergence_time(&script) {
-                let run = session.timeline().checkpoint_at(Time(moment - 1));
-                let (pending, triggered) = run.pending();
-                reused += u32::from(run.now() > Time::ZERO);
-                waiting += u32::from(!pending.is_empty());
-                fired += u32::from(!triggered.is_empty());
+            if let Some(Time(divergence_micros @ 1..)) = session.script().divergence_time(&script) {
+                let run = session.timeline().checkpoint_at(Time(divergence_micros - 1));
+                let (pending, triggered) = run.trigger_state();
+                reused_checkpoints += u32::from(run.now() > Time::ZERO);
+                with_pending_triggers += u32::from(!pending.is_empty());
+                with_fired_triggers += u32::from(!triggered.is_empty());
             }
             session.edit(&new);
             let mut fresh = Session::open(LABS, &new);
             fresh.seek(session.now());
             let context = format!("before:\n{old}\n\nafter:\n{new}\n");
             assert_eq!(session.view().world.hash(), fresh.view().world.hash(), "{context}");
-            assert_eq!(session.view().pending(), fresh.view().pending(), "{context}");
+            assert_eq!(session.view().trigger_state(), fresh.view().trigger_state(), "{context}");
             while !session.compute(2_000) {}
             while !fresh.compute(2_000) {}
             assert_same(&session, &fresh, &context);
-            lines = next;
+            lines = edited_lines;
         }
     }
-    assert!(reused > 60 && waiting > 20 && fired > 40, "{reused} {waiting} {fired}");
+    assert!(
+        reused_checkpoints > 60 && with_pending_triggers > 20 && with_fired_triggers > 40,
+        "{reused_checkpoints} {with_pending_triggers} {with_fired_triggers}"
+    );
 }
 
 #[test]
 fn removing_line_preserves_trigger_identity() {
-    let text = |late: &str| {
+    let text = |extra_line: &str| {
         format!(
             "seed 5\nend 6s\nring 3 nodes, 16 vnodes, 2 copies\nload 600 keys \"user:{{n}}\"
-traffic c: 1000/s, 4 clients\nat 1s join n4\n{late}when n4 joined caption \"A\"
+traffic c: 1000/s, 4 clients\nat 1s join n4\n{extra_line}when n4 joined caption \"A\"
 after 4s caption \"A, later\"\nwhen n3 crashed caption \"B\"\nat 5s crash n3\nexpect lost = 0\n"
         )
     };

@@ -1,7 +1,8 @@
 use shardlab::LABS;
 use shardlab::session::{Session, Time};
 
-const STALE: &str = "seed 7\nring 3 nodes, 3 replicas\nat 1s c1: put \"x\" 1\nat 1.5s c2: get \"x\"
+const STALE_READ: &str =
+    "seed 7\nring 3 nodes, 3 replicas\nat 1s c1: put \"x\" 1\nat 1.5s c2: get \"x\"
 at 2s partition n1 c2 | others\nat 4.5s c1: put \"x\" 2\nat 5.5s c2: get \"x\"\nend 9s\n";
 
 fn run_to_end(text: &str) -> Session {
@@ -13,7 +14,8 @@ fn run_to_end(text: &str) -> Session {
 
 #[test]
 fn stale_read_is_reported_with_evidence() {
-    let session = run_to_end(&[STALE, "expect not linearizable\nexpect linearizable"].concat());
+    let session =
+        run_to_end(&[STALE_READ, "expect not linearizable\nexpect linearizable"].concat());
     let verdicts = session.verdicts();
     assert_eq!((verdicts[0].holds, verdicts[1].holds), (Some(true), Some(false)));
     let reason = &verdicts[0].reason;
@@ -53,8 +55,9 @@ fn partially_visible_batch_is_reported() {
     assert!(counterexample.bars.iter().all(|bar| bar.in_counterexample));
     let states: Vec<&str> = counterexample.bars.iter().map(|bar| bar.state.as_str()).collect();
     assert!(states.contains(&"x = 1, y = 1"), "{states:?}");
-    let other = session.history(0, Some("z"), true).expect("history should have been checked");
-    assert_eq!((other.group_key_count, other.bars.len()), (1, 1));
+    let unrelated_history =
+        session.history(0, Some("z"), true).expect("history should have been checked");
+    assert_eq!((unrelated_history.group_key_count, unrelated_history.bars.len()), (1, 1));
 }
 
 #[test]
@@ -78,16 +81,20 @@ fn incremental_check_matches_eager_check() {
                 at 3s partition n3 | n1 n2\nat 6s heal\nexpect linearizable\n";
     let eager = run_to_end(text);
     let mut incremental = Session::open_incremental(LABS, text);
-    let mut waited = 0;
+    let mut checker_slices = 0;
     while !incremental.compute(10_000) {
-        waited += u32::from(incremental.is_complete());
+        checker_slices += u32::from(incremental.is_complete());
         assert!(
             !incremental.is_complete()
                 || !incremental.is_check_complete() && incremental.history(0, None, true).is_none()
         );
     }
-    let spent = incremental.checked_histories().map(|all| all[0].checker().spent());
-    assert!(incremental.is_check_complete() && waited > 0, "{waited} {spent:?}");
+    let checker_steps =
+        incremental.checked_histories().map(|histories| histories[0].checker().search_cost());
+    assert!(
+        incremental.is_check_complete() && checker_slices > 0,
+        "{checker_slices} {checker_steps:?}"
+    );
     assert_eq!(incremental.verdicts(), eager.verdicts());
     // An edit cancels the check in progress.
     incremental.edit(&[text, "title Another\n"].concat());
@@ -100,11 +107,14 @@ fn incremental_trace_read_includes_late_scan() {
     let text = "raft a: 3 nodes\nraft b: 3 nodes\nload 50 keys\nend 6s\ntraffic c: 1000/s\n\
                 at 5900ms b.d: scan user:1 3\nexpect linearizable(a)\nexpect linearizable(b)\n";
     let (eager, mut incremental) = (run_to_end(text), Session::open_incremental(LABS, text));
-    let mut waited = 0;
+    let mut checker_slices = 0;
     while !incremental.compute(10_000) {
-        waited += u32::from(incremental.is_complete());
+        checker_slices += u32::from(incremental.is_complete());
     }
-    assert!(waited >= incremental.event_count() / 10_000 && waited > 5, "{waited}");
+    assert!(
+        checker_slices >= incremental.event_count() / 10_000 && checker_slices > 5,
+        "{checker_slices}"
+    );
     assert_eq!(incremental.verdicts(), eager.verdicts());
     assert_eq!(incremental.clusters_with_history(), [0, 1]);
     assert!(
@@ -116,14 +126,15 @@ fn incremental_trace_read_includes_late_scan() {
 
 #[test]
 fn verdict_waits_for_end_and_updates_after_edit() {
-    let mut session = run_to_end(&[STALE, "expect linearizable\n"].concat());
+    let mut session = run_to_end(&[STALE_READ, "expect linearizable\n"].concat());
     assert_eq!(session.verdicts()[0].holds, Some(false));
     session.edit(
-        &[&STALE.replace("at 2s partition n1 c2 | others\n", ""), "expect linearizable\n"].concat(),
+        &[&STALE_READ.replace("at 2s partition n1 c2 | others\n", ""), "expect linearizable\n"]
+            .concat(),
     );
     while !session.compute(10_000) {}
     assert_eq!(session.verdicts()[0].holds, Some(true));
-    let mut unfinished = Session::open(LABS, &[STALE, "expect linearizable\n"].concat());
+    let mut unfinished = Session::open(LABS, &[STALE_READ, "expect linearizable\n"].concat());
     unfinished.seek(Time(1_000_000));
     assert_eq!(unfinished.verdicts()[0].holds, None);
 }

@@ -35,25 +35,32 @@ fn leader_alias_is_per_cluster() {
 
 #[test]
 fn invariants_hold_when_nemesis_targets_leader() {
-    let (mut elections, mut aimed) = (0, 0);
+    let (mut baseline_elections, mut targeted_elections) = (0, 0);
     for seed in 1..21 {
-        let text = |aim: &str| {
+        let text = |target_option: &str| {
             format!(
                 "seed {seed}\nraft 5 nodes\ntraffic c: 40/s, keys uniform of 5, 4 clients\n\
-                 nemesis crash pause partition one-way{aim}, every 500ms..1s, lasting 300ms..1s, until 12s\n\
+                 nemesis crash pause partition one-way{target_option}, every 500ms..1s, lasting 300ms..1s, until 12s\n\
                  end 14s\nexpect linearizable\nexpect durable\nexpect agreement\n"
             )
         };
-        let count = |aim: &str| {
-            let session = run_to_end(&text(aim));
-            assert!(session.verdicts().iter().all(|it| it.holds == Some(true)), "{}", text(aim));
-            let all = session.final_metrics();
-            all.iter().find(|it| it.name == "elections").map_or(0, |it| it.value / 1_000_000)
+        let count_elections = |target_option: &str| {
+            let session = run_to_end(&text(target_option));
+            assert!(
+                session.verdicts().iter().all(|it| it.holds == Some(true)),
+                "{}",
+                text(target_option)
+            );
+            let metrics = session.final_metrics();
+            metrics.iter().find(|it| it.name == "elections").map_or(0, |it| it.value / 1_000_000)
         };
-        elections += count("");
-        aimed += count(", target leader");
+        baseline_elections += count_elections("");
+        targeted_elections += count_elections(", target leader");
     }
-    assert!(aimed > elections * 5 / 4, "{aimed} elections when targeting the leader, {elections} otherwise");
+    assert!(
+        targeted_elections > baseline_elections * 5 / 4,
+        "{targeted_elections} elections when targeting the leader, {baseline_elections} otherwise"
+    );
 }
 
 #[test]
@@ -73,11 +80,16 @@ fn client_finds_fully_replaced_group() {
 
 #[test]
 fn lost_log_violates_leader_completeness_in_same_term() {
-    for late in ["1s", "2s"] {
+    for durability_lag in ["1s", "2s"] {
         let session = run_to_end(&format!(
-            "raft 3 nodes\ndisk lie {late}\nat 1s c1: put x 1\nat 1200ms crash n1 n2 n3\n\
+            "raft 3 nodes\ndisk lie {durability_lag}\nat 1s c1: put x 1\nat 1200ms crash n1 n2 n3\n\
              at 2s restart n1 n2 n3\nat 3s c2: get x\nend 4s\nexpect leader-completeness\n"
         ));
-        assert_eq!(session.verdicts()[0].holds, Some(false), "{late}: {:?}", session.verdicts());
+        assert_eq!(
+            session.verdicts()[0].holds,
+            Some(false),
+            "{durability_lag}: {:?}",
+            session.verdicts()
+        );
     }
 }

@@ -58,9 +58,9 @@ fn unweighted_strategies_ignore_weights() {
 #[test]
 fn range_placement_has_no_expected_movement() {
     let text = "place a: range, 4 nodes\nload 5000 keys \"u{n}\"\nat 1s join n5\n";
-    let all = super::run_to_end(text).final_metrics();
-    assert!(all.iter().any(|it| it.name == "moved" && it.value > 0));
-    assert!(all.iter().all(|it| it.name != "expected-moved"));
+    let metrics = super::run_to_end(text).final_metrics();
+    assert!(metrics.iter().any(|it| it.name == "moved" && it.value > 0));
+    assert!(metrics.iter().all(|it| it.name != "expected-moved"));
 }
 
 #[test]
@@ -78,8 +78,8 @@ fn expected_movement_matches_actual() {
         );
         let session = super::run_to_end(&text);
         let metric_value = |name: &str| {
-            let all = session.final_metrics();
-            let found = all.iter().find(|metric| metric.name == name);
+            let metrics = session.final_metrics();
+            let found = metrics.iter().find(|metric| metric.name == name);
             found.map_or(0, |metric| metric.value)
         };
         let (moved, expected) = (metric_value("moved"), metric_value("expected-moved"));
@@ -116,13 +116,13 @@ fn distinct_key_count_is_exact() {
 
 #[test]
 fn leaves_touched_ignores_partial_window() {
-    let ids = |count: u32| {
+    let scenario_with_ids = |count: u32| {
         format!(
             "seed 1\nids uuidv4, 1 node, 2000/s each, {count} ids, page 10\nexpect leaves-touched in 130..160\n"
         )
     };
-    assert_holds(&ids(1_000));
-    assert_holds(&ids(1_001));
+    assert_holds(&scenario_with_ids(1_000));
+    assert_holds(&scenario_with_ids(1_001));
 }
 
 #[test]
@@ -132,9 +132,13 @@ fn latency_series_excludes_failures() {
     let mut session = Session::open(LABS, text);
     while !session.compute(10_000) {}
     let values = session.series("latency(a)").map(|it| it.values).unwrap_or_default();
-    let late: Vec<f64> = values.into_iter().skip(120).filter(|it| *it > 0.0).collect();
-    assert!(late.len() > 50, "{late:?}");
-    assert!(late.iter().all(|it| *it >= 19.9), "failed requests should not lower the mean latency: {late:?}");
+    let latencies_after_crash: Vec<f64> =
+        values.into_iter().skip(120).filter(|it| *it > 0.0).collect();
+    assert!(latencies_after_crash.len() > 50, "{latencies_after_crash:?}");
+    assert!(
+        latencies_after_crash.iter().all(|it| *it >= 19.9),
+        "failed requests should not lower the mean latency: {latencies_after_crash:?}"
+    );
 }
 
 #[test]
@@ -146,10 +150,10 @@ fn percentiles_of_equal_latencies_are_exact() {
 }
 
 /// Runs `text` on 5,000 rows, 22% of which belong to `large_tenant`.
-fn with_tenant(large: &str, text: &str) -> Session {
-    let row = |at: u32| match at % 100 < 22 {
-        true => format!("{large}\n"),
-        false => format!("m{:03}\n", at * 7 % 499),
+fn run_with_large_tenant(large_tenant: &str, text: &str) -> Session {
+    let row = |index: u32| match index % 100 < 22 {
+        true => format!("{large_tenant}\n"),
+        false => format!("m{:03}\n", index * 7 % 499),
     };
     let rows: String = (0..5_000).map(row).collect();
     let mut session =
@@ -164,7 +168,7 @@ fn bounded_load_keeps_tenant_together() {
     // The lower bound is 22% times the node count.
     for (change, min) in [("", "1.76"), ("at 1s join n9", "1.98"), ("at 1s leave n1", "1.54")] {
         let text = format!("place bounded, 8 nodes\n{change}\nexpect balance in {min}..2.05\n");
-        let session = with_tenant("acme", &text);
+        let session = run_with_large_tenant("acme", &text);
         assert!(session.holds(), "{change}: {:?}", session.verdicts());
     }
 }
@@ -172,24 +176,24 @@ fn bounded_load_keeps_tenant_together() {
 #[test]
 fn joining_node_gets_fair_share_despite_large_tenant() {
     for strategy in ["range", "directory"] {
-        for large in ["acme", "m250x", "zeta"] {
+        for large_tenant in ["acme", "m250x", "zeta"] {
             let text =
                 format!("place {strategy}, 8 nodes\nat 1s join n9\nexpect share(n9) in 7%..13%\n");
-            let session = with_tenant(large, &text);
-            assert!(session.holds(), "{strategy} {large}: {:?}", session.verdicts());
+            let session = run_with_large_tenant(large_tenant, &text);
+            assert!(session.holds(), "{strategy} {large_tenant}: {:?}", session.verdicts());
         }
     }
 }
 
 #[test]
 fn bounded_ring_reports_actual_owner() {
-    let keys: Vec<String> = (0..40).map(|at| format!("k{at}")).collect();
+    let keys: Vec<String> = (0..40).map(|index| format!("k{index}")).collect();
     let text = format!("place a: bounded, 4 nodes, 1 vnodes\nload these {}\n", keys.join(" "));
     let mut session = run_to_end(&text);
     session.seek(session.end());
     for node in ["n1", "n2", "n3", "n4"] {
-        let named = keys.iter().filter(|key| session.locate_key(key)[0].owner == node).count();
-        assert_holds(&format!("{text}expect keys({node}) = {named}\n"));
+        let owned_keys = keys.iter().filter(|key| session.locate_key(key)[0].owner == node).count();
+        assert_holds(&format!("{text}expect keys({node}) = {owned_keys}\n"));
     }
 }
 
@@ -223,8 +227,8 @@ fn strategy_comparison_keeps_topology_change() {
         LABS,
         "place a: jump, 8 nodes\nload 900 keys \"k{n}\"\nat 1s join n9\nexpect moved > 5%\n",
     );
-    let all = ["x: ring, 8 nodes", "y: modulo, 8 nodes"].map(String::from);
-    session.rewrite(&Edit::Clusters("place", all.into()));
+    let declarations = ["x: ring, 8 nodes", "y: modulo, 8 nodes"].map(String::from);
+    session.rewrite(&Edit::Clusters { keyword: "place", declarations: declarations.into() });
     assert!(session.text().contains("expect moved > 5%"), "{}", session.text());
     assert_holds(&format!("{}expect moved(x) > 5%\nexpect moved(y) > 80%\n", session.text()));
 }
@@ -245,8 +249,8 @@ fn series_stay_with_their_cluster_after_edit() {
 fn slow_node_gets_badge() {
     let mut session =
         run_to_end("end 3s\nring 3 nodes\nnode message 300us\nat 1s node n2 message 3ms\n");
-    for (at, expected) in [(500_000, &[][..]), (2_000_000, &["n2 slow 10×"])] {
-        session.seek(Time(at));
+    for (micros, expected) in [(500_000, &[][..]), (2_000_000, &["n2 slow 10×"])] {
+        session.seek(Time(micros));
         let degraded =
             session.snapshot().nodes.into_iter().filter(|node| !node.fault_labels.is_empty());
         let badges: Vec<String> =
@@ -272,7 +276,10 @@ fn early_crash_and_misplaced_count_are_diagnosed() {
         "{warnings:?}"
     );
     let diagnostics = Session::open(LABS, "ring 3 nodes, replicas 3\n").diagnostics();
-    assert_eq!(diagnostics[0].message, "expected a number of nodes, vnodes or replicas, found `replicas`; did you mean `3 replicas`?");
+    assert_eq!(
+        diagnostics[0].message,
+        "expected a number of nodes, vnodes or replicas, found `replicas`; did you mean `3 replicas`?"
+    );
 }
 
 #[test]
@@ -339,11 +346,10 @@ fn empty_placement_is_untested() {
 fn large_load_is_sampled_with_warning() {
     let (scenario, diagnostics) =
         shardlab::scenario::parse(LABS, "place jump, 8 nodes\nload 40000000 keys\n");
-    assert!(matches!(&diagnostics[..], [one] if one.is_warning), "{diagnostics:?}");
+    assert!(matches!(&diagnostics[..], [diagnostic] if diagnostic.is_warning), "{diagnostics:?}");
     let message = scenario.sampling_notice().expect("load should be sampled");
     assert!(
-        message.contains("first 1,000,000 of 40,000,000 keys")
-            && message == diagnostics[0].message
+        message.contains("first 1,000,000 of 40,000,000 keys") && message == diagnostics[0].message
     );
     assert_eq!(
         shardlab::scenario::parse(LABS, "place jump, 8 nodes\nload 1000000 keys\n")
@@ -373,17 +379,18 @@ fn leader_alias_works_with_multiple_groups() {
         );
         session.seek(Time(1_499_000));
         let world = &session.view().world;
-        let leadership = |node: u32| {
+        let leader_term = |node: u32| {
             world.machine(shardlab::base::NodeId(node)).and_then(|process| process.leader_term())
         };
-        let before: Vec<Option<u32>> = (0..world.len() as u32).map(leadership).collect();
+        let terms_before_crash: Vec<Option<u32>> =
+            (0..world.len() as u32).map(leader_term).collect();
         session.seek(session.end());
         let nodes = session.snapshot().nodes;
         let down = nodes
             .iter()
-            .zip(&before)
+            .zip(&terms_before_crash)
             .filter(|(node, _)| node.power == shardlab::sim::PowerState::Down);
-        let down: Vec<_> = down.map(|(_, leadership)| *leadership).collect();
-        assert_eq!(down, [before.iter().flatten().max().copied()], "{store}");
+        let crashed_terms: Vec<_> = down.map(|(_, term)| *term).collect();
+        assert_eq!(crashed_terms, [terms_before_crash.iter().flatten().max().copied()], "{store}");
     }
 }

@@ -30,7 +30,7 @@ mod warnings;
 /// Metric values are fixed-point numbers in millionths.
 const METRIC_SCALE: i64 = 1_000_000;
 
-const TEXT: &str = "\
+const SCENARIO: &str = "\
 title    A small ring
 seed     5
 end      6s
@@ -59,14 +59,14 @@ fn visible_state(session: &Session) -> (Snapshot, Vec<MetricView>) {
 
 #[test]
 fn state_is_independent_of_seek_path() {
-    let mut direct = Session::open(LABS, TEXT);
+    let mut direct = Session::open(LABS, SCENARIO);
     direct.seek(Time(2_500_000));
-    let mut seeking = run_to_end(TEXT);
+    let mut seeking = run_to_end(SCENARIO);
     for time in [5_000_000, 100, 2_499_999, 6_000_000, 0, 2_500_000] {
         seeking.seek(Time(time));
     }
     assert_eq!(visible_state(&direct), visible_state(&seeking));
-    let mut stepping = Session::open(LABS, TEXT);
+    let mut stepping = Session::open(LABS, SCENARIO);
     for _ in 0..250 {
         stepping.advance(Duration::millis(10));
     }
@@ -76,7 +76,7 @@ fn state_is_independent_of_seek_path() {
 #[test]
 fn editing_past_matches_fresh_run() {
     for at in [1_500_000, 2_000_000, 4_000_000] {
-        let mut session = run_to_end(TEXT);
+        let mut session = run_to_end(SCENARIO);
         session.seek(Time(at));
         session.insert_statement("crash n3");
         while !session.compute(1_000) {}
@@ -86,7 +86,7 @@ fn editing_past_matches_fresh_run() {
         assert_eq!(session.now(), Time(at), "an edit should not move the cursor");
         session.undo();
         while !session.compute(1_000) {}
-        assert_eq!(session.hash(), run_to_end(TEXT).hash());
+        assert_eq!(session.hash(), run_to_end(SCENARIO).hash());
         session.redo();
         assert!(session.text().contains("crash n3"));
     }
@@ -94,18 +94,18 @@ fn editing_past_matches_fresh_run() {
 
 #[test]
 fn action_is_inserted_before_expectations() {
-    let mut session = run_to_end(TEXT);
+    let mut session = run_to_end(SCENARIO);
     session.seek(Time(2_345_600));
     session.insert_statement("pause n1");
     let lines: Vec<&str> = session.text().lines().collect();
-    let at = lines.iter().position(|line| *line == "at 2.3456s pause n1");
-    assert_eq!(at.map(|at| lines[at + 1]), Some("expect   durable"), "{}", session.text());
+    let index = lines.iter().position(|line| *line == "at 2.3456s pause n1");
+    assert_eq!(index.map(|index| lines[index + 1]), Some("expect   durable"), "{}", session.text());
     assert!(session.diagnostics().is_empty());
 }
 
 #[test]
 fn step_back_undoes_step() {
-    let mut session = run_to_end(TEXT);
+    let mut session = run_to_end(SCENARIO);
     session.seek(Time(1_400_000));
     let mut states = vec![visible_state(&session)];
     for _ in 0..5 {
@@ -125,7 +125,7 @@ fn step_back_undoes_step() {
 
 #[test]
 fn causal_chains_are_time_ordered() {
-    let session = run_to_end(TEXT);
+    let session = run_to_end(SCENARIO);
     let mut longest = 0;
     for seq in (0..session.event_count()).step_by(17) {
         let chain = session.causal_chain(seq);
@@ -141,62 +141,64 @@ fn causal_chains_are_time_ordered() {
 fn compare(session: &Session, text: &str) -> TraceDiffStatus {
     let mut comparison = TraceDiff::new(session, text);
     let mut slices = (0..100_000).map(|_| comparison.step(session, 50));
-    slices.find(|it| !matches!(it, TraceDiffStatus::InProgress(_))).expect("comparison should finish")
+    slices
+        .find(|it| !matches!(it, TraceDiffStatus::InProgress(_)))
+        .expect("comparison should finish")
 }
 
 #[test]
 fn comparison_waits_for_incomplete_run() {
-    let (mut session, other) = (Session::open(LABS, TEXT), format!("{TEXT}\n"));
+    let (mut session, other) = (Session::open(LABS, SCENARIO), format!("{SCENARIO}\n"));
     session.compute(100);
     let mut comparison = TraceDiff::new(&session, &other);
     let last = (0..50).fold(TraceDiffStatus::Identical, |_, _| comparison.step(&session, 50));
     assert_eq!(last, TraceDiffStatus::InProgress(session.event_count()));
-    assert_eq!(compare(&run_to_end(TEXT), &other), TraceDiffStatus::Identical);
+    assert_eq!(compare(&run_to_end(SCENARIO), &other), TraceDiffStatus::Identical);
 }
 
 #[test]
 fn long_seek_reports_progress_and_can_be_cancelled() {
-    let far = Time(5_000_000);
+    let seek_target = Time(5_000_000);
     let mut session = Session::open_incremental(LABS, benchmark::RING_SCENARIO);
     while session.startup_progress().is_some() {
         session.compute(1_000);
     }
-    session.seek(far);
+    session.seek(seek_target);
     let progress = session.seek_progress().expect("seek should be in progress");
     assert!(0 < progress.done && progress.done < progress.total, "{progress:?}");
     let mut cancelled = session.clone();
-    assert!(cancelled.cancel() && !cancelled.has_pending_work() && cancelled.now() < far);
+    assert!(cancelled.cancel() && !cancelled.has_pending_work() && cancelled.now() < seek_target);
     // Playback must not discard the pending seek target.
     while session.has_pending_work() {
         session.advance(Duration(1));
     }
     let mut eager = Session::open(LABS, benchmark::RING_SCENARIO);
-    eager.seek(far);
+    eager.seek(seek_target);
     assert_eq!(session.snapshot(), eager.snapshot());
 }
 
 #[test]
 fn fork_comparison_finds_first_difference() {
-    let mut session = run_to_end(TEXT);
+    let mut session = run_to_end(SCENARIO);
     session.seek(Time(1_500_000));
     session.fork();
-    assert_eq!(compare(&session, TEXT), TraceDiffStatus::Identical);
+    assert_eq!(compare(&session, SCENARIO), TraceDiffStatus::Identical);
     session.insert_statement("crash n1");
     while !session.compute(1_000) {}
-    let TraceDiffStatus::Diverged(difference) = compare(&session, TEXT) else {
+    let TraceDiffStatus::Diverged(difference) = compare(&session, SCENARIO) else {
         panic!("the runs should diverge")
     };
     assert_eq!(
-        difference.here.map(|event| (event.kind, event.at)),
+        difference.ours.map(|event| (event.kind, event.at)),
         Some(("crashed", Time(1_500_000)))
     );
     session.switch_branch(0);
-    assert_eq!(session.text(), TEXT);
+    assert_eq!(session.text(), SCENARIO);
 }
 
 #[test]
 fn text_with_seed_sets_seed_line() {
-    let session = Session::open(LABS, TEXT);
+    let session = Session::open(LABS, SCENARIO);
     assert!(session.text_with_seed(99).contains("\nseed     99\n"));
     assert!(Session::open(LABS, "ring 3 nodes").text_with_seed(4).starts_with("seed     4\n"));
 }
@@ -239,12 +241,12 @@ fn incremental_analysis_matches_eager() {
     while !eager.compute(1_000) {}
     let mut incremental = Session::open_incremental(LABS, text);
     incremental.seek(Time(2_000_000));
-    let mut seen = Vec::new();
+    let mut progress_samples = Vec::new();
     while incremental.has_pending_work() {
-        seen.extend(incremental.startup_progress().map(|progress| progress.done));
+        progress_samples.extend(incremental.startup_progress().map(|progress| progress.done));
         incremental.compute(1_000);
     }
-    assert!(seen.len() > 10 && seen.is_sorted());
+    assert!(progress_samples.len() > 10 && progress_samples.is_sorted());
     while !incremental.compute(1_000) {}
     assert_eq!((incremental.hash(), incremental.now()), (eager.hash(), Time(2_000_000)));
     let metric_value = |session: &Session, name: &str| {
@@ -261,9 +263,9 @@ fn incremental_analysis_matches_eager() {
 
 #[test]
 fn attached_files_of_any_size_are_placed() {
-    for (count, stepwise) in [(3, false), (3, true), (200_000, true)] {
+    for (count, is_incremental) in [(3, false), (3, true), (200_000, true)] {
         let text = "place a: jump, 4 nodes\nload file \"k\"\n";
-        let mut session = if stepwise {
+        let mut session = if is_incremental {
             Session::open_incremental(LABS, text)
         } else {
             Session::open(LABS, text)
@@ -303,7 +305,11 @@ fn traffic_follows_file_key_frequencies() {
         );
         let unknown_key =
             reads.iter().find(|it| !it.text.contains("acme") && !it.text.contains(" u"));
-        assert_eq!(unknown_key.map(|it| &it.text), None, "clients should only read keys from the file");
+        assert_eq!(
+            unknown_key.map(|it| &it.text),
+            None,
+            "clients should only read keys from the file"
+        );
     }
 }
 
@@ -316,15 +322,16 @@ fn placement_matches_shard_key_estimate() {
     }
     let mut sample = shard_key::TableSample::new(table.as_bytes());
     sample.read(table.as_bytes(), true);
-    let goal = shard_key::ShardingRequirements {
+    let requirements = shard_key::ShardingRequirements {
         nodes: 8,
         target_nodes: 9,
         queries: Vec::new(),
-        guessed: false,
+        queries_guessed: false,
     };
     for (column, column_name) in ["id", "tenant"].into_iter().enumerate() {
-        let measured = shard_key::measure(&sample, &shard_key::ShardKey::hashed(&[column]), &goal)
-            .expect("sample should have rows");
+        let measured =
+            shard_key::measure(&sample, &shard_key::ShardKey::hashed(&[column]), &requirements)
+                .expect("sample should have rows");
         let metric_value = |text: &str, name: &str| {
             let mut session = Session::open(LABS, text);
             session.add_file("t.csv", table.as_bytes());
@@ -336,6 +343,6 @@ fn placement_matches_shard_key_estimate() {
         let balance = metric_value(&text, "balance");
         assert!((balance - measured.imbalance).abs() < 1e-3, "{balance} {}", measured.imbalance);
         let moved = metric_value(&format!("{text}at 1s join n9\n"), "moved");
-        assert!((moved - measured.moved).abs() < 1e-3, "{moved} {}", measured.moved);
+        assert!((moved - measured.moved_share).abs() < 1e-3, "{moved} {}", measured.moved_share);
     }
 }

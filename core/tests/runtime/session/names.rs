@@ -9,15 +9,15 @@ fn racks_and_regions_expand_to_nodes() {
     let session = run_to_end(text);
     assert!(session.diagnostics().is_empty(), "{:?}", session.diagnostics());
     let events = session.events(0, session.event_count());
-    let hit = |prefix: &str| -> Vec<String> {
-        let hits = events.iter().filter(|event| event.text.starts_with(prefix));
-        hits.map(|event| event.node_name.clone()).collect()
+    let nodes_with_event = |prefix: &str| -> Vec<String> {
+        let matching = events.iter().filter(|event| event.text.starts_with(prefix));
+        matching.map(|event| event.node_name.clone()).collect()
     };
-    assert_eq!(hit("crashes"), ["n1", "n2"]);
-    assert_eq!(hit("pauses"), ["n3"], "{:?}", hit("pauses"));
+    assert_eq!(nodes_with_event("crashes"), ["n1", "n2"]);
+    assert_eq!(nodes_with_event("pauses"), ["n3"], "{:?}", nodes_with_event("pauses"));
     // Node names take precedence, so existing scenarios keep their meaning.
-    let clash = run_to_end("end 2s\nring 4 nodes\nregion n3: n1 n2\nat 1s crash n3\n");
-    let events = clash.events(0, clash.event_count());
+    let name_collision = run_to_end("end 2s\nring 4 nodes\nregion n3: n1 n2\nat 1s crash n3\n");
+    let events = name_collision.events(0, name_collision.event_count());
     let crashed: Vec<_> = events.iter().filter(|event| event.text.starts_with("crashes")).collect();
     assert_eq!(crashed.len(), 1);
     assert_eq!(crashed[0].node_name, "n3");
@@ -26,20 +26,20 @@ fn racks_and_regions_expand_to_nodes() {
 #[test]
 fn region_expands_in_node_lists() {
     let regions = "region us: n1 n2 n5\nregion eu: n3 n4\n";
-    let members = |names: &str| {
+    let members_hash = |names: &str| {
         let text = format!("raft 4 nodes\n{regions}end 4s\nat 2s members {names}\n");
         run_to_end(&text).hash()
     };
-    assert_eq!(members("us"), members("n1 n2"));
-    assert_ne!(members("us"), members("n1 n2 n3 n4"));
+    assert_eq!(members_hash("us"), members_hash("n1 n2"));
+    assert_ne!(members_hash("us"), members_hash("n1 n2 n3 n4"));
     // Joining a region adds its nodes, not a node named after it.
-    for (store, verb) in [("raft 4 nodes", "learner"), ("ring 4 nodes", "join")] {
-        let joined = |name: &str| {
-            let text = format!("{store}\n{regions}end 4s\nat 2s {verb} {name}\n");
+    for (store, keyword) in [("raft 4 nodes", "learner"), ("ring 4 nodes", "join")] {
+        let run_with_join = |name: &str| {
+            let text = format!("{store}\n{regions}end 4s\nat 2s {keyword} {name}\n");
             run_to_end(&text)
         };
-        assert_eq!(joined("us").hash(), joined("n1 n2 n5").hash(), "{verb}");
-        let mut session = joined("us");
+        assert_eq!(run_with_join("us").hash(), run_with_join("n1 n2 n5").hash(), "{keyword}");
+        let mut session = run_with_join("us");
         session.seek(Time(4_000_000));
         let names: Vec<String> = session.snapshot().nodes.into_iter().map(|n| n.name).collect();
         assert!(names.iter().any(|name| name == "n5") && names.iter().all(|name| name != "us"));
@@ -53,7 +53,8 @@ fn region_expands_in_node_lists() {
     assert_eq!(analysis_hash("leave eu"), analysis_hash("leave n3 n4"));
     // A single-node group can stand for its node.
     let transfer_hash = |to: &str| {
-        let text = format!("raft 3 nodes\ngroup target: n2\nend 3s\nat 2s transfer leader to {to}\n");
+        let text =
+            format!("raft 3 nodes\ngroup target: n2\nend 3s\nat 2s transfer leader to {to}\n");
         assert!(Session::open(LABS, &text).diagnostics().is_empty());
         run_to_end(&text).hash()
     };
@@ -84,11 +85,11 @@ fn network_faults_apply_to_later_nodes() {
         session.seek(Time(4_000_000));
         let (nodes, net) = (&session.view().nodes, session.view().world.network());
         let id = |name: &str| nodes.find(0, name).expect(name);
-        let found = ["n1", "n4", "c2", "c1"].map(|from| {
+        let actual = ["n1", "n4", "c2", "c1"].map(|from| {
             let (from, to) = (id(from), id("n3"));
-            (net.is_partitioned(from, to), net.profile(from, to).slowdown)
+            (net.is_partitioned(from, to), net.profile(from, to).slowdown_percent)
         });
-        assert_eq!(found, expected, "{network}");
+        assert_eq!(actual, expected, "{network}");
     }
 }
 

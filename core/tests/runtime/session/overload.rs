@@ -35,22 +35,30 @@ fn shed_operations_reduce_availability() {
         assert_eq!(metric_value(&light, "shed-operations").is_some(), is_sequential, "{store}");
         let traced = heavy.events(0, u32::MAX);
         let traced = traced.iter().filter(|event| event.kind == "shed").count();
-        let counted = metric_value(&heavy, "shed-operations").unwrap_or(0) / METRIC_SCALE;
-        assert!(counted > 100 && counted == traced as i64, "{store}: {counted} counted, {traced} traced");
+        let shed_count = metric_value(&heavy, "shed-operations").unwrap_or(0) / METRIC_SCALE;
+        assert!(
+            shed_count > 100 && shed_count == traced as i64,
+            "{store}: {shed_count} counted, {traced} traced"
+        );
         let count = |name: &str| metric_value(&heavy, name).unwrap_or(0) / METRIC_SCALE;
         let (completed, failed) = (count("operations"), count("failed"));
         // With a single client, the whole queue is overdue if any in-flight operation is.
         let run = heavy.timeline().frontier();
         let in_flight = run.metrics.clusters()[0].client.pending_as_failed(heavy.end());
-        let late = in_flight
+        let overdue_in_flight = in_flight
             .filter(|it| it.latency > heavy.scenario().clusters[0].common.timeout.0)
             .count() as i64;
-        let machines = (0..run.world.len() as u32).filter_map(|at| run.world.machine(NodeId(at)));
-        let overdue = late
-            + late.signum() * machines.map(|process| process.queued_count()).sum::<u64>() as i64;
-        let share = (completed - failed) * METRIC_SCALE / (completed + counted + overdue);
+        let machines = (0..run.world.len() as u32).filter_map(|id| run.world.machine(NodeId(id)));
+        let overdue = overdue_in_flight
+            + overdue_in_flight.signum()
+                * machines.map(|process| process.queued_count()).sum::<u64>() as i64;
+        let expected_availability =
+            (completed - failed) * METRIC_SCALE / (completed + shed_count + overdue);
         let available = metric_value(&heavy, "available").unwrap_or(0);
-        assert!((available - share).abs() <= 1, "{store}: availability {available}, expected {share}");
+        assert!(
+            (available - expected_availability).abs() <= 1,
+            "{store}: availability {available}, expected {expected_availability}"
+        );
         assert!(heavy.verdicts().iter().all(|verdict| verdict.holds == Some(false)), "{store}");
     }
 }
@@ -61,9 +69,9 @@ fn queue_time_counts_as_latency() {
     let text = "seed 1\nend 2s\nraft 1 nodes, deadline 9s\ndisk sync 50ms\n\
                 traffic c: 40/s, 100% put, keys uniform of 9, 1 clients\n";
     let session = run_to_end(text);
-    let latency = |name: &str| metric_value(&session, name).unwrap_or(0) / 1_000;
-    assert!(latency("p99") > 700, "{} ms", latency("p99"));
-    assert!(latency("latency") > 300, "{} ms", latency("latency"));
+    let latency_ms = |name: &str| metric_value(&session, name).unwrap_or(0) / 1_000;
+    assert!(latency_ms("p99") > 700, "{} ms", latency_ms("p99"));
+    assert!(latency_ms("latency") > 300, "{} ms", latency_ms("latency"));
 }
 
 #[test]

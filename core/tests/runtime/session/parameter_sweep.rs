@@ -5,7 +5,7 @@ use shardlab::session::key_source::Files;
 use shardlab::session::sweep::*;
 use std::rc::Rc;
 
-const TEXT: &str = "\
+const SCENARIO: &str = "\
 end      3s
 ring     a: 4 nodes
 traffic  c: 100/s, 100% put
@@ -29,9 +29,9 @@ fn metric_value(run: &SweepPoint, name: &str) -> i64 {
 
 #[test]
 fn sweep_runs_once_per_value() {
-    let runs = run_sweep(ParameterSweep::new(LABS, TEXT));
+    let runs = run_sweep(ParameterSweep::new(LABS, SCENARIO));
     assert_eq!(runs.iter().map(|it| it.amount).collect::<Vec<_>>(), [Some(50.0), Some(200.0)]);
-    let operations = |at: usize| metric_value(&runs[at], "operations");
+    let operations = |index: usize| metric_value(&runs[index], "operations");
     assert!(operations(0) > 100 && operations(1) > 3 * operations(0));
 }
 
@@ -49,9 +49,9 @@ fn every_variant_loads_attached_file() {
 
 #[test]
 fn first_seed_matches_original_scenario() {
-    let runs = run_sweep(ParameterSweep::seeds(LABS, TEXT, 3));
+    let runs = run_sweep(ParameterSweep::seeds(LABS, SCENARIO, 3));
     assert_eq!(runs.len(), 3);
-    let mut session = Session::open(LABS, TEXT);
+    let mut session = Session::open(LABS, SCENARIO);
     while !session.compute(10_000) {}
     assert_eq!(runs[0].metrics, session.final_metrics());
 }

@@ -5,7 +5,7 @@ use shardlab::LABS;
 use shardlab::client::metrics::is_read_metric;
 use shardlab::scenario::keywords::metrics;
 use shardlab::session::Verdict;
-use shardlab::session::fact::VerdictBasis;
+use shardlab::session::view_model::VerdictBasis;
 
 pub(super) fn verdicts(text: &str) -> Vec<Verdict> {
     run_to_end(text).verdicts()
@@ -73,21 +73,21 @@ fn clock_settings_apply_when_node_appears() {
         let nodes = session.snapshot().nodes;
         nodes.iter().find(|node| node.name == name).map(|node| node.clock_error)
     };
-    let client = "end 3s\nquorum 3 nodes, 3 replicas, lww\nat 500ms skew c1 10s\n\
+    let late_client = "end 3s\nquorum 3 nodes, 3 replicas, lww\nat 500ms skew c1 10s\n\
                   at 700ms skew c1 -1s\nat 1s c1: put x 1\n";
-    assert_eq!(clock_error(client, "c1"), Some(9_000_000));
+    assert_eq!(clock_error(late_client, "c1"), Some(9_000_000));
     // Equivalent to an initial skew, and other nodes are unaffected.
     let at_start = "end 3s\nquorum 3 nodes, 3 replicas, lww\nclock c1 skew 9s\nat 1s c1: put x 1\n";
     assert_eq!(clock_error(at_start, "c1"), Some(9_000_000));
-    assert_eq!(clock_error(client, "n1"), Some(0));
+    assert_eq!(clock_error(late_client, "n1"), Some(0));
     // The last drift setting applies, from the time the node joins.
     let ring =
         "end 3s\nring 3 nodes\nat 200ms drift n4 -10%\nat 400ms drift n4 10%\nat 1s join n4\n";
     assert_eq!(clock_error(ring, "n4"), Some(200_000));
     // A skew applied to an existing node is not applied again.
-    let twice = "end 3s\nquorum 3 nodes, 3 replicas, lww\nat 500ms c1: put x 1\n\
+    let existing_client = "end 3s\nquorum 3 nodes, 3 replicas, lww\nat 500ms c1: put x 1\n\
                  at 1s skew c1 10s\nat 2s c1: put x 2\n";
-    assert_eq!(clock_error(twice, "c1"), Some(10_000_000));
+    assert_eq!(clock_error(existing_client, "c1"), Some(10_000_000));
 }
 
 #[test]
@@ -99,9 +99,9 @@ fn leave_survives_controller_outage() {
         2
     );
     // A repeated leave runs once, even if the controller has persisted an earlier plan.
-    let later = text.replace("at 2s leave n2\n", "at 2s leave n2\nat 3s leave n2\n");
-    let later = later.replace("end 14s\n", "end 14s\nat 500ms join n4\n");
-    assert!(run_to_end(&later).holds(), "{:?}", run_to_end(&later).verdicts());
+    let repeated_leave = text.replace("at 2s leave n2\n", "at 2s leave n2\nat 3s leave n2\n");
+    let repeated_leave = repeated_leave.replace("end 14s\n", "end 14s\nat 500ms join n4\n");
+    assert!(run_to_end(&repeated_leave).holds(), "{:?}", run_to_end(&repeated_leave).verdicts());
 }
 
 #[test]
@@ -123,7 +123,7 @@ fn link_change_markers_describe_change() {
     let text = "ring 3 nodes\nend 4s\nat 1s lose n1 -> n2 5%\nat 2s slow n3 10x\n\
                 at 3s network latency 2ms..5ms, loss none\n";
     let faults = run_to_end(text).lanes().faults;
-    let actual: Vec<&str> = faults.iter().map(|mark| &*mark.text).collect();
+    let actual: Vec<&str> = faults.iter().map(|marker| &*marker.text).collect();
     let expected = [
         "n1 to n2: 5 % loss",
         "n3 to all other nodes: 10× slowdown",
@@ -138,8 +138,11 @@ fn partition_markers_name_future_nodes() {
     let text = "raft 3 nodes\nend 4s\nat 500ms partition c1 | n1 n2 n3\nat 600ms partition n1 c2\n\
                 at 700ms partition c1 c2 -> n1\nat 1s c1: put x 1\nat 2s partition c1 | n1\n";
     let faults = run_to_end(text).lanes().faults;
-    let actual: Vec<&str> =
-        faults.iter().map(|mark| &*mark.text).filter(|text| text.contains("partition:") || text.starts_with("isolated:")).collect();
+    let actual: Vec<&str> = faults
+        .iter()
+        .map(|marker| &*marker.text)
+        .filter(|text| text.contains("partition:") || text.starts_with("isolated:"))
+        .collect();
     let expected = [
         "partition: c1 | n1 n2 n3",
         "isolated: n1 c2",
@@ -151,7 +154,7 @@ fn partition_markers_name_future_nodes() {
 
 #[test]
 fn duplicate_option_is_an_error() {
-    for (line, marked) in [
+    for (line, span_text) in [
         ("disk depth 2, depth 3", "depth"),
         ("disk n1 honest, lie 2s", "lie"),
         ("disk single, group-commit", "group-commit"),
@@ -166,13 +169,17 @@ fn duplicate_option_is_an_error() {
         let (start, end) = (diagnostics[0].start as usize, diagnostics[0].end as usize);
         assert_eq!(
             (&text[start..end], diagnostics[0].is_warning),
-            (marked, false),
+            (span_text, false),
             "{text}: {diagnostics:?}"
         );
-        assert!(text[..start].contains(','), "span should cover the second option: {text}: {diagnostics:?}");
+        assert!(
+            text[..start].contains(','),
+            "span should cover the second option: {text}: {diagnostics:?}"
+        );
     }
-    let once = "raft 3 nodes\nend 1s\ndisk depth 2, group-commit, lie 2s\ndisk depth 3\n";
-    assert!(run_to_end(once).diagnostics().is_empty());
+    let without_duplicates =
+        "raft 3 nodes\nend 1s\ndisk depth 2, group-commit, lie 2s\ndisk depth 3\n";
+    assert!(run_to_end(without_duplicates).diagnostics().is_empty());
 }
 
 #[test]
@@ -183,7 +190,10 @@ fn invalid_invariant_scope_is_diagnosed() {
             "expected a cluster, found `n1`",
         ),
         ("raft a: 3 nodes\nend 1s\nexpect durable(a.n1)\n", "unknown name `a.n1`"),
-        ("ring a: 3 nodes\nend 1s\nexpect majority-durable(a)\n", "invariant `majority-durable` does not apply"),
+        (
+            "ring a: 3 nodes\nend 1s\nexpect majority-durable(a)\n",
+            "invariant `majority-durable` does not apply",
+        ),
         ("raft a: 3 nodes\nend 1s\nexpect majority-durable(b)\n", "unknown name `b`"),
     ] {
         let diagnostics = run_to_end(text).diagnostics();
@@ -193,7 +203,10 @@ fn invalid_invariant_scope_is_diagnosed() {
         );
     }
     let actual = verdicts("raft a: 3 nodes\nend 1s\nexpect majority-durable(n1)\n");
-    assert_eq!(actual[0].reason, "No cluster of that name defines the invariant `majority-durable`.");
+    assert_eq!(
+        actual[0].reason,
+        "No cluster of that name defines the invariant `majority-durable`."
+    );
 }
 
 #[test]
@@ -207,7 +220,7 @@ fn drift_is_shown_in_original_unit() {
     ] {
         let session = run_to_end(&format!("raft 3 nodes\nend 2s\nat 1s drift n1 {drift}\n"));
         let faults = session.lanes().faults;
-        assert!(faults.iter().any(|mark| mark.text.ends_with(expected)), "{drift}: {faults:?}");
+        assert!(faults.iter().any(|marker| marker.text.ends_with(expected)), "{drift}: {faults:?}");
     }
 }
 
@@ -247,10 +260,7 @@ fn metric_without_samples_is_untested() {
                     is_vacuous,
                     "{text}: {verdict:?}"
                 );
-                assert!(
-                    !is_vacuous || verdict.reason.contains("has no samples"),
-                    "{verdict:?}"
-                );
+                assert!(!is_vacuous || verdict.reason.contains("has no samples"), "{verdict:?}");
             }
         }
         assert!(untested >= 15, "{cluster}: {untested}");
@@ -264,7 +274,9 @@ fn metric_without_samples_is_untested() {
     };
     let (put, get) = ("at 1s c1: put x 1\n", "at 1s c1: put x 1\nat 2s c1: get x\n");
     let (passed, untested) = ((Some(true), false), (Some(false), true));
-    for assertion in ["stale-reads = 0", "read-p99 < 2s", "staleness max = 0", "messages-per-read < 9"] {
+    for assertion in
+        ["stale-reads = 0", "read-p99 < 2s", "staleness max = 0", "messages-per-read < 9"]
+    {
         assert_eq!(
             (check(put, assertion), check(get, assertion)),
             (untested, passed),
@@ -282,14 +294,17 @@ fn metric_without_samples_is_untested() {
     assert_eq!(check(get, "sometimes p99 > 10s"), (Some(false), false));
     assert_eq!(check(get, "sometimes p99 > 1us"), passed);
     // One active cluster suffices, unless the expectation names the idle one.
-    let two = |assertion: &str| {
+    let is_untested = |assertion: &str| {
         let text = format!(
             "ring a: 3 nodes\nring b: 3 nodes\nend 3s\nat 1s a.c1: put x 1\nexpect {assertion}\n"
         );
         verdicts(&text)[0].is_untested()
     };
-    assert_eq!([two("p99 < 2s"), two("p99(a) < 2s"), two("p99(b) < 2s")], [false, false, true]);
-    assert!(two("p99(a) < p99(b)"));
+    assert_eq!(
+        [is_untested("p99 < 2s"), is_untested("p99(a) < 2s"), is_untested("p99(b) < 2s")],
+        [false, false, true]
+    );
+    assert!(is_untested("p99(a) < p99(b)"));
 }
 
 #[test]
@@ -310,7 +325,7 @@ fn lww_clock_skew_fails_all_freshness_checks() {
 }
 
 #[test]
-fn kept_reports_writes_lost_on_all_replicas() {
+fn verdict_counts_writes_lost_on_all_replicas() {
     let measured = |wiped: &str| -> String {
         let actual = verdicts(&format!(
             "quorum 3 nodes, 3 replicas\nend 4s\nat 1s c1: put x 1\nat 2s crash {wiped}\nat 2s wipe {wiped}\nat 3s restart {wiped}\nexpect no-lost-writes\n"
@@ -319,8 +334,11 @@ fn kept_reports_writes_lost_on_all_replicas() {
         actual[0].measured.clone()
     };
     assert_eq!(measured("n1"), "1 copy lost; all acknowledged writes survived");
-    let all = measured("n1 n2 n3");
-    assert_eq!(all, "3 copies lost; disk faults destroyed every copy of 1 acknowledged write");
+    let all_wiped = measured("n1 n2 n3");
+    assert_eq!(
+        all_wiped,
+        "3 copies lost; disk faults destroyed every copy of 1 acknowledged write"
+    );
 }
 
 #[test]
@@ -348,8 +366,8 @@ fn always_reports_value_at_violation() {
 /// Parse-time diagnostics and run-time warnings.
 fn warnings(text: &str) -> Vec<String> {
     let session = run_to_end(text);
-    let all = session.diagnostics().into_iter().chain(session.runtime_warnings());
-    all.map(|warning| warning.message).collect()
+    let diagnostics = session.diagnostics().into_iter().chain(session.runtime_warnings());
+    diagnostics.map(|warning| warning.message).collect()
 }
 
 #[test]

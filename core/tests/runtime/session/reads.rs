@@ -12,8 +12,8 @@ fn run_to_end(text: &str) -> Session {
 }
 
 fn metric_value(session: &Session, name: &str) -> i64 {
-    let all = session.final_metrics();
-    all.iter().find(|metric| metric.name == name).map_or(-1, |metric| metric.value)
+    let metrics = session.final_metrics();
+    metrics.iter().find(|metric| metric.name == name).map_or(-1, |metric| metric.value)
 }
 
 /// Three equidistant nodes and a client that knows the leader.
@@ -23,10 +23,11 @@ const BASELINE: &str = "seed 4\nend 3s\nnetwork latency 1ms\nraft 3 nodes, lease
 /// Adds `lines` to the baseline. Returns the extra messages (in millionths), the extra operations
 /// and the reported `messages-per-read` (in millionths).
 fn marginal_cost(lines: &str) -> (i64, i64, i64) {
-    let (baseline, read) = (run_to_end(BASELINE), run_to_end(&[BASELINE, lines].concat()));
-    let extra_messages = metric_value(&read, "messages") - metric_value(&baseline, "messages");
-    let reads = metric_value(&read, "operations") - metric_value(&baseline, "operations");
-    (extra_messages, reads / METRIC_SCALE, metric_value(&read, "messages-per-read"))
+    let (baseline, with_reads) = (run_to_end(BASELINE), run_to_end(&[BASELINE, lines].concat()));
+    let extra_messages =
+        metric_value(&with_reads, "messages") - metric_value(&baseline, "messages");
+    let reads = metric_value(&with_reads, "operations") - metric_value(&baseline, "operations");
+    (extra_messages, reads / METRIC_SCALE, metric_value(&with_reads, "messages-per-read"))
 }
 
 #[test]
@@ -51,9 +52,9 @@ fn read_cost_equals_added_messages() {
 
 #[test]
 fn shared_heartbeat_round_is_charged_once() {
-    let requests = (0..40).map(|at| {
-        let (client, time) = (at % 8 + 1, 2_000 + at / 8);
-        format!("at {time}.{}ms c{client}: get x by index\n", at % 8)
+    let requests = (0..40).map(|index| {
+        let (client, time) = (index % 8 + 1, 2_000 + index / 8);
+        format!("at {time}.{}ms c{client}: get x by index\n", index % 8)
     });
     let (extra_messages, reads, per_read) = marginal_cost(&requests.collect::<String>());
     assert_eq!(reads, 40);
@@ -64,8 +65,9 @@ fn shared_heartbeat_round_is_charged_once() {
 
 #[test]
 fn follower_read_includes_read_index_messages() {
-    let requests: String =
-        (0..20).map(|at| format!("at {}ms c1: get x by follower\n", 2_000 + 20 * at)).collect();
+    let requests: String = (0..20)
+        .map(|index| format!("at {}ms c1: get x by follower\n", 2_000 + 20 * index))
+        .collect();
     let (extra_messages, reads, per_read) = marginal_cost(&requests);
     // Six messages if the leader serves the read, eight if a follower does.
     assert!((6 * METRIC_SCALE..8 * METRIC_SCALE).contains(&per_read), "{per_read}");
@@ -75,8 +77,8 @@ fn follower_read_includes_read_index_messages() {
 #[test]
 fn concurrent_writes_are_not_charged_to_reads() {
     let requests: String = (0..20)
-        .map(|at| {
-            format!("at {0}ms c1: get x by lease\nat {0}ms c2: put y {at}\n", 2_000 + 20 * at)
+        .map(|index| {
+            format!("at {0}ms c1: get x by lease\nat {0}ms c2: put y {index}\n", 2_000 + 20 * index)
         })
         .collect();
     let (extra_messages, _, per_read) = marginal_cost(&requests);
@@ -96,21 +98,31 @@ fn staleness_counts_from_first_overwrite() {
     let session = run_to_end(&text);
     let events = session.events(0, session.event_count());
     let response_times = |description: &str| -> Vec<Time> {
-        let answers = events.iter().filter(|event| event.kind == "completed");
-        answers.filter(|event| event.text == description).map(|event| event.at).collect()
+        let responses = events.iter().filter(|event| event.kind == "completed");
+        responses.filter(|event| event.text == description).map(|event| event.at).collect()
     };
-    let stale = response_times("x = 1").len();
-    assert!(stale > 0 && stale < 8, "{stale} of 8 reads went to the partitioned node");
+    let stale_reads = response_times("x = 1").len();
+    assert!(
+        stale_reads > 0 && stale_reads < 8,
+        "{stale_reads} of 8 reads went to the partitioned node"
+    );
     // Staleness starts when the first overwrite is acknowledged.
-    let overwritten = response_times("wrote x").get(1).copied().expect("overwrite should be acknowledged");
-    let age = 2_500_000 - overwritten.0 as i64;
+    let overwritten_at =
+        response_times("wrote x").get(1).copied().expect("overwrite should be acknowledged");
+    let age_micros = 2_500_000 - overwritten_at.0 as i64;
     let max_staleness = metric_value(&session, "staleness-max");
-    assert!((max_staleness - age).abs() * 30 < age, "staleness {max_staleness}, expected {age}");
-    assert_eq!(metric_value(&session, "stale-reads"), stale as i64 * METRIC_SCALE);
+    assert!(
+        (max_staleness - age_micros).abs() * 30 < age_micros,
+        "staleness {max_staleness}, expected {age_micros}"
+    );
+    assert_eq!(metric_value(&session, "stale-reads"), stale_reads as i64 * METRIC_SCALE);
     // The mean includes the fresh reads.
     let mean = metric_value(&session, "staleness");
-    assert!((mean - age * stale as i64 / 8).abs() <= 1, "{mean}");
-    assert_eq!(metric_value(&session, "staleness-p50"), if stale > 4 { max_staleness } else { 0 });
+    assert!((mean - age_micros * stale_reads as i64 / 8).abs() <= 1, "{mean}");
+    assert_eq!(
+        metric_value(&session, "staleness-p50"),
+        if stale_reads > 4 { max_staleness } else { 0 }
+    );
     assert_eq!(metric_value(&session, "staleness-p99"), max_staleness);
 }
 
@@ -128,34 +140,37 @@ fn reading_deleted_key_is_stale() {
 #[test]
 fn read_latency_excludes_writes() {
     let requests: String = (0..20)
-        .map(|at| {
-            format!("at {0}ms c1: get x by lease\nat {0}ms c2: put y {at}\n", 2_000 + 20 * at)
+        .map(|index| {
+            format!("at {0}ms c1: get x by lease\nat {0}ms c2: put y {index}\n", 2_000 + 20 * index)
         })
         .collect();
     let session = run_to_end(&[BASELINE, &requests].concat());
     // One round trip, within the histogram's 3% error.
-    let read = metric_value(&session, "read-p999");
-    assert!((1_930..=2_060).contains(&read), "{read}");
-    assert_eq!(metric_value(&session, "read-p50"), read);
+    let read_latency_micros = metric_value(&session, "read-p999");
+    assert!((1_930..=2_060).contains(&read_latency_micros), "{read_latency_micros}");
+    assert_eq!(metric_value(&session, "read-p50"), read_latency_micros);
     assert!(metric_value(&session, "p999") > 3_900);
 }
 
 #[test]
 fn fresh_reads_have_zero_staleness() {
     let requests: String = (0..20)
-        .map(|at| {
-            format!("at {0}ms c1: put x {at}\nat {0}ms c2: get x by index\n", 2_000 + 20 * at)
+        .map(|index| {
+            format!("at {0}ms c1: put x {index}\nat {0}ms c2: get x by index\n", 2_000 + 20 * index)
         })
         .collect();
     let session = run_to_end(&[BASELINE, &requests].concat());
-    assert_eq!((metric_value(&session, "staleness-max"), metric_value(&session, "stale-reads")), (0, 0));
+    assert_eq!(
+        (metric_value(&session, "staleness-max"), metric_value(&session, "stale-reads")),
+        (0, 0)
+    );
 }
 
 /// Covers two edge cases: after a heal, a follower hears the leader before it has caught up; and a
 /// partitioned leader takes a while to step down.
 #[test]
 fn bounded_staleness_holds_under_partitions() {
-    let mut stale = 0;
+    let mut runs_with_stale_reads = 0;
     for seed in 1..=20 {
         let text = format!(
             "seed {seed}\nend 5s\nnetwork latency 2ms..6ms\ndisk sync 4ms\n\
@@ -166,9 +181,9 @@ fn bounded_staleness_holds_under_partitions() {
         let session = run_to_end(&text);
         let max_staleness = metric_value(&session, "staleness-max");
         assert!(max_staleness <= 310_000, "{max_staleness} with seed {seed}");
-        stale += i64::from(max_staleness > 0);
+        runs_with_stale_reads += i64::from(max_staleness > 0);
     }
-    assert!(stale > 10, "{stale}");
+    assert!(runs_with_stale_reads > 10, "{runs_with_stale_reads}");
 }
 
 #[test]

@@ -111,14 +111,15 @@ fn every_store_runs_all_ycsb_workloads() {
     // Percentages of gets, puts and scans. Workload F reads before each write.
     let mixes = [[50, 50, 0], [95, 5, 0], [100, 0, 0], [95, 5, 0], [0, 5, 95], [67, 33, 0]];
     for (store, ..) in STORES {
-        for (letter, mix) in ('a'..='f').zip(mixes) {
+        for (workload, mix) in ('a'..='f').zip(mixes) {
             let header = "network latency 1ms\nload 200 keys \"k{n}\"\nend 3s\nexpect failed = 0\nexpect fresh";
-            let session = run(&format!("{store}\n{header}\nat 1s traffic 300/s, ycsb {letter}\n"));
+            let session =
+                run(&format!("{store}\n{header}\nat 1s traffic 300/s, ycsb {workload}\n"));
             assert_holds(&session);
             let mut counts = [0_u32; 3];
             for client_event in client_events(&session) {
                 let client::ClientEvent::Invoked(invocation) = client_event else { continue };
-                counts[match invocation.verb {
+                counts[match invocation.kind {
                     OpKind::Get => 0,
                     OpKind::Scan(_) => 2,
                     _ => 1,
@@ -126,15 +127,16 @@ fn every_store_runs_all_ycsb_workloads() {
                 let is_new =
                     invocation.key.text()[1..].parse::<u32>().is_ok_and(|number| number >= 200);
                 assert!(
-                    invocation.verb.is_read() || is_new == "de".contains(letter),
-                    "{letter}: {invocation:?}"
+                    invocation.kind.is_read() || is_new == "de".contains(workload),
+                    "{workload}: {invocation:?}"
                 );
             }
             let total: u32 = counts.iter().sum();
-            let fits = |(count, share): (&u32, u32)| (count * 100 / total).abs_diff(share) <= 5;
+            let is_within_tolerance =
+                |(count, percent): (&u32, u32)| (count * 100 / total).abs_diff(percent) <= 5;
             assert!(
-                total > 400 && counts.iter().zip(mix).all(fits),
-                "{store}, {letter}: {counts:?}"
+                total > 400 && counts.iter().zip(mix).all(is_within_tolerance),
+                "{store}, {workload}: {counts:?}"
             );
         }
     }
@@ -143,11 +145,11 @@ fn every_store_runs_all_ycsb_workloads() {
 #[test]
 fn scans_keep_consistency_under_faults() {
     for seed in shardlab_test_scale::seeds(1, 1..=3) {
-        for (store, invariant, mix) in STORES {
+        for (store, invariant, faults) in STORES {
             let session = run(&format!(
                 "seed {seed}\n{store}\nnetwork latency 1ms..3ms\nload 12 keys \"k{{n}}\"\nend 14s\n\
                  traffic c: 40/s, 50% scan 35% put 15% delete, keys uniform of 16, 4 clients\n\
-                 nemesis {mix}, every 300ms..1500ms, lasting 200ms..1s, from 1s, until 8s\nexpect {invariant}\n"
+                 nemesis {faults}, every 300ms..1500ms, lasting 200ms..1s, from 1s, until 8s\nexpect {invariant}\n"
             ));
             assert_holds(&session);
             assert!(scan_results(&session).len() > 80, "{}", session.text());

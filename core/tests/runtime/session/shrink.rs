@@ -2,8 +2,8 @@
 
 use shardlab::LABS;
 use shardlab::session::Session;
-use shardlab::session::fact::{Verdict, VerdictBasis};
 use shardlab::session::shrink::*;
+use shardlab::session::view_model::{Verdict, VerdictBasis};
 
 #[test]
 fn removes_irrelevant_statements() {
@@ -37,7 +37,8 @@ fn shrink_and_check(text: &str, expectation: &str) -> Session {
     session.run_to_end();
     let verdicts = session.verdicts();
     let verdict = verdicts.iter().find(|verdict| verdict.text == expectation);
-    let verdict = verdict.unwrap_or_else(|| panic!("expectation should survive shrinking: {}", shrinker.text()));
+    let verdict = verdict
+        .unwrap_or_else(|| panic!("expectation should survive shrinking: {}", shrinker.text()));
     assert_eq!(verdict.holds, Some(false), "{}", shrinker.text());
     assert_eq!(verdict.basis, VerdictBasis::Measured, "{}", shrinker.text());
     assert!(session.diagnostics().is_empty(), "{}", shrinker.text());
@@ -115,7 +116,8 @@ at 3s restart n1\nexpect durable\n",
 
 #[test]
 fn untested_invariant_does_not_become_violated() {
-    let text = "seed 1\nend 6s\nring a: 1 node\nat 1s caption \"soon\"\nat 2s c1: get x\nat 3s wipe n1
+    let text =
+        "seed 1\nend 6s\nring a: 1 node\nat 1s caption \"soon\"\nat 2s c1: get x\nat 3s wipe n1
 expect fresh\n";
     let mut shrinker = Shrinker::new(LABS, text, "fresh");
     while !shrinker.step() {}
@@ -154,8 +156,8 @@ traffic c: 200/s, 100% put, keys uniform of 5, 5 clients\nat 2s caption \"soon\"
 expect agreement\nexpect durable\n";
     let before = run(Session::open(LABS, text));
     let violated = |session: &Session| {
-        let front = session.timeline().frontier();
-        front.checker.violated_conjuncts(&session.metric_source(front), 0)
+        let frontier = session.timeline().frontier();
+        frontier.checker.violated_conjuncts(&session.metric_source(frontier), 0)
     };
     assert_eq!(violated(&before).len(), 1, "{:?}", before.verdicts());
     let session = shrink_and_check(text, "agreement");

@@ -31,12 +31,12 @@ fn recoveries_are_paired_with_faults() {
         ("when n1 crashed  restart n1\nat 1s crash n1\n", &[(4, &[5])]),
         ("every 2s pause n1\nat 3s resume n1\n", &[(5, &[4])]),
     ];
-    for (text, mending) in cases {
+    for (text, recovery_lines) in cases {
         let (scenario, _) = parse(LABS, &format!("{header}{text}"));
-        let mut found = recoveries(&scenario);
-        found.sort();
+        let mut actual = recoveries(&scenario);
+        actual.sort();
         let expected: Vec<_> =
-            mending.iter().map(|(line, faults)| (*line, Vec::from(*faults))).collect();
-        assert_eq!(found, expected, "{text}");
+            recovery_lines.iter().map(|(line, faults)| (*line, Vec::from(*faults))).collect();
+        assert_eq!(actual, expected, "{text}");
     }
 }

@@ -3,7 +3,7 @@ use shardlab::LABS;
 use shardlab::metric::peaks::CHART_BUCKETS;
 use shardlab::session::{Duration, FaultInterval, Session, Time};
 
-const TEXT: &str = "\
+const SCENARIO: &str = "\
 end      5s
 ring     a: 4 nodes, 50 vnodes
 ring     b: 3 nodes
@@ -23,7 +23,7 @@ fn run_with_series(text: &str, budget: u32) -> Session {
 
 #[test]
 fn charts_agree_with_metrics() {
-    let session = run_with_series(TEXT, 777);
+    let session = run_with_series(SCENARIO, 777);
     let final_metrics = session.final_metrics();
     let metric_value = |name: String| {
         final_metrics.iter().find(|metric| metric.name == name).map_or(-1, |metric| metric.value)
@@ -31,15 +31,15 @@ fn charts_agree_with_metrics() {
     let views = session.latencies();
     assert_eq!(views.len(), 2);
     for view in views {
-        let answered = view.cdf.last().map_or(0, |step| step.1);
+        let completed = view.cdf.last().map_or(0, |step| step.1);
         let failed: u64 = view.failed.iter().map(|count| u64::from(*count)).sum();
         let name = &view.name;
-        assert!(answered > 500);
+        assert!(completed > 500);
         assert_eq!(
-            (answered + failed) as i64 * METRIC_SCALE,
+            (completed + failed) as i64 * METRIC_SCALE,
             metric_value(format!("operations({name})"))
         );
-        let p99 = view.cdf.iter().find(|step| step.1 * 1_000 >= answered * 990).map(|step| step.0);
+        let p99 = view.cdf.iter().find(|step| step.1 * 1_000 >= completed * 990).map(|step| step.0);
         // Duration metrics are in millionths of a second.
         assert_eq!(p99.map(|it| it.0 as i64), Some(metric_value(format!("p99({name})"))));
     }
@@ -53,10 +53,14 @@ fn final_stall_is_charted_and_matches_availability() {
     let lengths = [view.percentiles.len(), view.completed.len(), view.failed.len()];
     assert_eq!((lengths, view.completed.last()), ([CHART_BUCKETS as usize; 3], Some(&0)));
     let sum = |counts: &[u32]| counts.iter().map(|it| u64::from(*it)).sum::<u64>();
-    let (answered, final_metrics) = (sum(&view.completed), session.final_metrics());
-    let share = answered * 1_000_000 / (answered + sum(&view.failed) + view.overdue);
+    let (completed, final_metrics) = (sum(&view.completed), session.final_metrics());
+    let expected_availability =
+        completed * 1_000_000 / (completed + sum(&view.failed) + view.overdue);
     let available = final_metrics.iter().find(|it| it.name == "available").map_or(0, |it| it.value);
-    assert!(view.overdue > 100 && available.abs_diff(share as i64) <= 1, "{share} {available}");
+    assert!(
+        view.overdue > 100 && available.abs_diff(expected_availability as i64) <= 1,
+        "{expected_availability} {available}"
+    );
 }
 
 #[test]
@@ -69,17 +73,17 @@ load     100 keys \"user:{n}\"
 traffic  c: 200/s, 80% get 20% put
 at 1s    crash n2
 ";
-    let waited = |text: &str| run_with_series(text, 10_000).latencies()[0].client_timeout;
-    assert_eq!(waited(text), Some(Duration::millis(250)));
-    assert_eq!(waited(&text.replace("250ms", "90ms")), Some(Duration::millis(90)));
-    assert_eq!(waited(&text.replace("at 1s    crash n2\n", "")), None);
+    let flagged_timeout = |text: &str| run_with_series(text, 10_000).latencies()[0].client_timeout;
+    assert_eq!(flagged_timeout(text), Some(Duration::millis(250)));
+    assert_eq!(flagged_timeout(&text.replace("250ms", "90ms")), Some(Duration::millis(90)));
+    assert_eq!(flagged_timeout(&text.replace("at 1s    crash n2\n", "")), None);
 }
 
 #[test]
 fn series_are_independent_of_edits_and_step_size() {
-    let mut session = run_with_series(TEXT, 100_000);
-    assert_eq!(session.latencies(), run_with_series(TEXT, 13).latencies());
-    let fault_free = TEXT.replace("at 1s    crash a.n2\n", "");
+    let mut session = run_with_series(SCENARIO, 100_000);
+    assert_eq!(session.latencies(), run_with_series(SCENARIO, 13).latencies());
+    let fault_free = SCENARIO.replace("at 1s    crash a.n2\n", "");
     session.edit(&fault_free);
     while !session.compute(1_000) {}
     while !session.update_time_series(1_000) {}
@@ -89,15 +93,16 @@ fn series_are_independent_of_edits_and_step_size() {
 
 #[test]
 fn narrated_scenario_is_not_a_comparison() {
-    let compares = |text: &str| Session::open(LABS, text).is_comparison();
-    assert!(compares(TEXT));
-    assert!(!compares("end 2s\nring a: 3 nodes\nring b: 3 nodes\n"));
-    assert!(!compares(&format!("{TEXT}at 1s caption \"One.\"\nat 2s caption \"Two.\"\n")));
+    let is_comparison = |text: &str| Session::open(LABS, text).is_comparison();
+    assert!(is_comparison(SCENARIO));
+    assert!(!is_comparison("end 2s\nring a: 3 nodes\nring b: 3 nodes\n"));
+    assert!(!is_comparison(&format!("{SCENARIO}at 1s caption \"One.\"\nat 2s caption \"Two.\"\n")));
     assert!(
-        compares("transfers 2 clients\n") && compares("transfers a: saga\ntransfers b: saga\n")
+        is_comparison("transfers 2 clients\n")
+            && is_comparison("transfers a: saga\ntransfers b: saga\n")
     );
-    assert!(!compares("transfers 3 shards\nat 1s pay 30 from 1 to 2\n"));
-    assert!(compares("end 2s\nplace a: ring, 3 nodes\nplace b: jump, 3 nodes\nload 9 keys\n"));
+    assert!(!is_comparison("transfers 3 shards\nat 1s pay 30 from 1 to 2\n"));
+    assert!(is_comparison("end 2s\nplace a: ring, 3 nodes\nplace b: jump, 3 nodes\nload 9 keys\n"));
 }
 
 #[test]
@@ -113,12 +118,15 @@ traffic  c: 300/s, 50% get 50% put, 4 clients
     let session = run_with_series(text, 10_000);
     let loads = session.loads();
     let cells = || loads[0].nodes.iter().flat_map(|(_, cells)| cells);
-    let answered: u64 = cells().map(|cell| u64::from(cell.completed)).sum();
+    let completed: u64 = cells().map(|cell| u64::from(cell.completed)).sum();
     let total_latency: u64 = cells().map(|cell| cell.total_latency.0).sum();
-    let all = session.latencies()[0].cdf.last().map_or(0, |step| step.1);
-    assert!(answered > 500);
-    assert_eq!(answered, all);
-    assert!(total_latency / answered > 400, "mean latency should exceed the cost of processing one message");
+    let cdf_total = session.latencies()[0].cdf.last().map_or(0, |step| step.1);
+    assert!(completed > 500);
+    assert_eq!(completed, cdf_total);
+    assert!(
+        total_latency / completed > 400,
+        "mean latency should exceed the cost of processing one message"
+    );
     assert!(cells().all(|cell| (cell.messages > 0) == (cell.bytes > 0)));
     // The peak queue length must match the `queue` metric.
     let final_metrics = session.final_metrics();
@@ -128,8 +136,15 @@ traffic  c: 300/s, 50% get 50% put, 4 clients
         .map(|metric| metric.value);
     let max_queue = cells().map(|cell| cell.peak_queue_len).max().unwrap_or(0);
     assert_eq!(queue, Some(i64::from(max_queue) * METRIC_SCALE));
-    let free = run_with_series(&text.replace("node     message 400us\n", ""), 10_000);
-    assert!(free.loads()[0].nodes.iter().flat_map(|it| &it.1).all(|cell| cell.peak_queue_len == 0));
+    let without_message_cost =
+        run_with_series(&text.replace("node     message 400us\n", ""), 10_000);
+    assert!(
+        without_message_cost.loads()[0]
+            .nodes
+            .iter()
+            .flat_map(|it| &it.1)
+            .all(|cell| cell.peak_queue_len == 0)
+    );
 }
 
 #[test]
@@ -141,7 +156,7 @@ fn fault_period_lasts_until_recovery() {
         let span = |it: &FaultInterval| (seconds(it.from), it.until.map(seconds));
         session.fault_intervals().iter().map(span).collect::<Vec<_>>()
     };
-    for (start, fault, recovery) in [
+    for (initial_setting, fault, recovery) in [
         ("node message 300us", "node n2 message 3ms", "node n2 message 300us"),
         ("", "node n2 slow 10x", "node n2 slow none"),
         ("", "node n2 nic 1MB/s", "node n2 nic none"),
@@ -150,29 +165,34 @@ fn fault_period_lasts_until_recovery() {
         ("", "slow n2 10x", "network slow none"),
         ("network loss 1%", "network loss 5%", "network loss 1%"),
     ] {
-        assert_eq!(fault_periods(&format!("{start}\nat 1s {fault}")), [(1, None)], "{fault}");
-        let both = format!("{start}\nat 1s {fault}\nat 3s {recovery}");
-        assert_eq!(fault_periods(&both), [(1, Some(3))], "{fault}");
         assert_eq!(
-            fault_periods(&format!("{start}\n{fault}\nat 3s {recovery}")),
+            fault_periods(&format!("{initial_setting}\nat 1s {fault}")),
+            [(1, None)],
+            "{fault}"
+        );
+        let with_recovery = format!("{initial_setting}\nat 1s {fault}\nat 3s {recovery}");
+        assert_eq!(fault_periods(&with_recovery), [(1, Some(3))], "{fault}");
+        assert_eq!(
+            fault_periods(&format!("{initial_setting}\n{fault}\nat 3s {recovery}")),
             [],
             "an improvement over the initial setting is not a fault: {fault}"
         );
     }
-    let two = "at 1s slow n2 10x\nat 2s crash n1\nat 3s slow n2 1x\nat 4s restart n1";
-    assert_eq!(fault_periods(two), [(1, Some(4))]);
+    let overlapping_faults =
+        "at 1s slow n2 10x\nat 2s crash n1\nat 3s slow n2 1x\nat 4s restart n1";
+    assert_eq!(fault_periods(overlapping_faults), [(1, Some(4))]);
 }
 
 #[test]
 fn crashed_node_receives_no_messages() {
-    let session = run_with_series(TEXT, 100_000);
+    let session = run_with_series(SCENARIO, 100_000);
     let loads = session.loads();
     let (name, cells) = &loads[0].nodes[1];
     let received: Vec<u32> = cells.iter().map(|cell| cell.messages).collect();
     assert_eq!((loads.len(), name.as_str()), (2, "n2"));
-    let after = (2_000_000 / loads[0].bucket_width.0) as usize;
-    assert!(received.iter().take(after / 3).sum::<u32>() > 0);
-    assert_eq!(received.iter().skip(after).sum::<u32>(), 0);
+    let post_crash_bucket = (2_000_000 / loads[0].bucket_width.0) as usize;
+    assert!(received.iter().take(post_crash_bucket / 3).sum::<u32>() > 0);
+    assert_eq!(received.iter().skip(post_crash_bucket).sum::<u32>(), 0);
     let crash = FaultInterval { from: Time(1_000_000), until: None };
     assert_eq!(session.fault_intervals(), [crash]);
 }

@@ -4,7 +4,7 @@ use super::*;
 
 #[test]
 fn sometimes_reports_when_it_held() {
-    let session = run_to_end(&format!("{TEXT}expect sometimes joins = 0\n"));
+    let session = run_to_end(&format!("{SCENARIO}expect sometimes joins = 0\n"));
     let verdict = session.verdicts().pop().expect("appended expectation should have a verdict");
     assert_eq!((verdict.holds, &*verdict.measured), (Some(true), "1"));
     assert_eq!(verdict.reason, "Satisfied at 0s. Now 1: nodes that have joined.");
@@ -13,7 +13,7 @@ fn sometimes_reports_when_it_held() {
 #[test]
 fn evidence_refers_to_existing_events() {
     let expectations = "expect joins = 1\nexpect always lost = 0\nexpect linearizable\n";
-    let session = run_to_end(&format!("{TEXT}{expectations}"));
+    let session = run_to_end(&format!("{SCENARIO}{expectations}"));
     for verdict in session.verdicts() {
         let events: Vec<_> = verdict.evidence.iter().map(|seq| session.event(*seq)).collect();
         assert!(events.iter().all(Option::is_some), "{}: {:?}", verdict.text, verdict.evidence);
@@ -50,8 +50,8 @@ expect linearizable\nexpect p99(b) > 0\n";
 
 #[test]
 fn scenario_with_errors_does_not_hold() {
-    assert!(run_to_end(TEXT).holds());
-    assert!(!run_to_end(&format!("{TEXT}expct lost = 0\n")).holds());
+    assert!(run_to_end(SCENARIO).holds());
+    assert!(!run_to_end(&format!("{SCENARIO}expct lost = 0\n")).holds());
 }
 
 #[test]
@@ -165,20 +165,33 @@ fn unexercised_invariant_is_untested() {
         (READ_MISSING, "durable", false),
         (READ_MISSING, "available", true),
     ] {
-        for not in ["", "not "] {
+        for negation in ["", "not "] {
             let session = run_to_end(&format!(
-                "ring a: 3 nodes, 2 replicas\n{events}expect {not}{invariant}\n"
+                "ring a: 3 nodes, 2 replicas\n{events}expect {negation}{invariant}\n"
             ));
             let verdict = session.verdicts().pop().expect("scenario should have a verdict");
-            assert_eq!(verdict.is_untested(), !tested, "{events}{not}{invariant}: {verdict:?}");
-            assert_eq!(verdict.holds, Some(tested && not.is_empty()), "{events}{not}{invariant}");
-            assert_eq!(session.lanes().verdicts.is_empty(), !tested, "{events}{not}{invariant}");
-            assert_eq!(session.holds(), tested && not.is_empty());
+            assert_eq!(
+                verdict.is_untested(),
+                !tested,
+                "{events}{negation}{invariant}: {verdict:?}"
+            );
+            assert_eq!(
+                verdict.holds,
+                Some(tested && negation.is_empty()),
+                "{events}{negation}{invariant}"
+            );
+            assert_eq!(
+                session.lanes().verdicts.is_empty(),
+                !tested,
+                "{events}{negation}{invariant}"
+            );
+            assert_eq!(session.holds(), tested && negation.is_empty());
         }
     }
     // A violation counts as tested even if another cluster was idle.
-    let two = "ring a: 1 node\nring b: 1 node\nend 3s\nat 0.5s a.c1: put x 1\nat 1s wipe a.n1\n";
-    let verdict = run_to_end(&format!("{two}expect durable\n")).verdicts().pop();
+    let two_clusters =
+        "ring a: 1 node\nring b: 1 node\nend 3s\nat 0.5s a.c1: put x 1\nat 1s wipe a.n1\n";
+    let verdict = run_to_end(&format!("{two_clusters}expect durable\n")).verdicts().pop();
     let verdict = verdict.expect("scenario should have a verdict");
     assert_eq!((verdict.holds, verdict.is_untested()), (Some(false), false), "{verdict:?}");
 }
@@ -199,7 +212,7 @@ fn checker_and_metrics_agree_on_operation_count() {
             run_to_end(&format!("{text}expect operations = {count}\nexpect linearizable\n"));
         let measured: Vec<String> =
             session.verdicts().into_iter().map(|verdict| verdict.measured).collect();
-        let checked = format!("{count} operations, linearizable");
-        assert_eq!(measured, [format!("{count}"), checked], "{text}");
+        let checker_summary = format!("{count} operations, linearizable");
+        assert_eq!(measured, [format!("{count}"), checker_summary], "{text}");
     }
 }

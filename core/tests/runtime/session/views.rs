@@ -5,10 +5,11 @@ use shardlab::LABS;
 
 #[test]
 fn partition_markers_name_both_sides() {
-    let cuts = "at 4s partition n1\nat 4.1s partition n1 n2 | n3\nat 4.2s partition n1 -> n3\nat 4.3s heal\n";
-    let marks = run_to_end(&format!("{TEXT}{cuts}")).lanes().faults;
-    let texts: Vec<&str> = marks.iter().rev().take(4).map(|mark| &*mark.text).collect();
-    let expected = ["isolated: n1", "partition: n1 n2 | n3", "one-way partition: n1 cannot reach n3"];
+    let partitions = "at 4s partition n1\nat 4.1s partition n1 n2 | n3\nat 4.2s partition n1 -> n3\nat 4.3s heal\n";
+    let markers = run_to_end(&format!("{SCENARIO}{partitions}")).lanes().faults;
+    let texts: Vec<&str> = markers.iter().rev().take(4).map(|marker| &*marker.text).collect();
+    let expected =
+        ["isolated: n1", "partition: n1 n2 | n3", "one-way partition: n1 cannot reach n3"];
     assert_eq!(texts[1..].iter().rev().copied().collect::<Vec<_>>(), expected);
     assert_eq!(texts[0], "network healed");
 }
@@ -19,8 +20,8 @@ fn fault_badges_appear_and_clear() {
 traffic c: 50/s, 100% put, values 1kB\ndisk n2 size 30kB\ndisk n3 lie 40ms
 at 1s node n3 slow 10x\nat 3s node n3 slow none\nat 3s disk n3 lie none\nat 4s disk n2 size none\nat 4s restart n2\n";
     let mut session = run_to_end(text);
-    let mut badges = |at| {
-        session.seek(Time(at));
+    let mut badges = |micros| {
+        session.seek(Time(micros));
         let nodes = session.snapshot().nodes;
         nodes
             .into_iter()
@@ -43,8 +44,8 @@ at 1s node n3 slow 10x\nat 3s node n3 slow none\nat 3s disk n3 lie none\nat 4s d
 fn slow_link_badge_clears_on_reset() {
     let text = "end 4s\nring 3 nodes\nat 1s slow n3 10x\nat 2s slow n3 none\nat 3s slow n2 2.5x\nat 3.5s slow 1x\n";
     let mut session = run_to_end(text);
-    let mut badges = |at| {
-        session.seek(Time(at));
+    let mut badges = |micros| {
+        session.seek(Time(micros));
         let badges: Vec<_> =
             session.snapshot().nodes.into_iter().map(|node| node.fault_labels).collect();
         badges.concat()
@@ -79,8 +80,10 @@ fn suggested_expectations_hold() {
         ["ring 3 nodes", "raft 3 nodes", "place a: jump, 4 nodes", "ids ulid, 2 nodes, 50/s each"]
     {
         let text = format!("end 1s\n{text}\nload 300 keys\ntraffic c: 50/s\n");
-        let expectation =
-            Session::open(LABS, &text).scenario().suggested_expectation().expect("scenario should have a cluster");
+        let expectation = Session::open(LABS, &text)
+            .scenario()
+            .suggested_expectation()
+            .expect("scenario should have a cluster");
         let session = run_to_end(&format!("{text}{expectation}\n"));
         let verdicts = session.verdicts();
         assert_eq!(verdicts.len(), 1, "{expectation}: {:?}", session.diagnostics());
@@ -92,15 +95,15 @@ fn suggested_expectations_hold() {
 #[test]
 fn read_mode_completions_are_per_lab() {
     let completions = |text: &str| -> Vec<String> {
-        let all = shardlab::scenario::complete(LABS, text, text.len() as u32);
-        all.into_iter().map(|item| item.word).collect()
+        let candidates = shardlab::scenario::complete(LABS, text, text.len() as u32);
+        candidates.into_iter().map(|item| item.word).collect()
     };
-    let has =
+    let offers =
         |text: &str, word: &str| completions(text).iter().any(|candidate| candidate == word);
-    assert!(has("raft 3 nodes, reads ", "index") && !has("raft 3 nodes, reads ", "QUORUM"));
+    assert!(offers("raft 3 nodes, reads ", "index") && !offers("raft 3 nodes, reads ", "QUORUM"));
     // An operation may target either cluster.
-    let by = "raft a: 3 nodes\nquorum b: 3 nodes\nc1: get x by ";
-    assert!(has(by, "index") && has(by, "QUORUM"));
+    let mode_prefix = "raft a: 3 nodes\nquorum b: 3 nodes\nc1: get x by ";
+    assert!(offers(mode_prefix, "index") && offers(mode_prefix, "QUORUM"));
 }
 
 #[test]
@@ -108,8 +111,8 @@ fn ring_points_match_vnode_count() {
     for text in ["end 1s\nring 3 nodes, 20 vnodes\n", "end 1s\nquorum 5 nodes\n"] {
         let snapshot = run_to_end(text).snapshot();
         let (cluster, nodes) = (&snapshot.clusters[0], &snapshot.nodes);
-        let holders = nodes.iter().filter(|node| node.role == Role::Storage).count();
-        assert_eq!(cluster.points.len(), holders * cluster.vnodes as usize, "{text}");
+        let storage_nodes = nodes.iter().filter(|node| node.role == Role::Storage).count();
+        assert_eq!(cluster.points.len(), storage_nodes * cluster.vnodes as usize, "{text}");
     }
 }
 
@@ -124,11 +127,16 @@ fn disks_and_nics_have_separate_queues() {
         session.verdicts()
     };
     let expectations = "expect disk queue > 3\nexpect disk-queue(n1) > 0\nexpect nic queue > 3\n";
-    let slow = verdicts_with("disk sync 40ms, single\nnode n1 n2 n3 nic 20kB/s\n", expectations);
-    assert!(slow.iter().all(|verdict| verdict.holds == Some(true)), "{slow:?}");
-    let plain = verdicts_with("", expectations);
-    assert_eq!(plain[2].holds, Some(false));
-    assert!(plain[2].reason.contains("no network card has a rate limit"), "{}", plain[2].reason);
+    let throttled =
+        verdicts_with("disk sync 40ms, single\nnode n1 n2 n3 nic 20kB/s\n", expectations);
+    assert!(throttled.iter().all(|verdict| verdict.holds == Some(true)), "{throttled:?}");
+    let unthrottled = verdicts_with("", expectations);
+    assert_eq!(unthrottled[2].holds, Some(false));
+    assert!(
+        unthrottled[2].reason.contains("no network card has a rate limit"),
+        "{}",
+        unthrottled[2].reason
+    );
 }
 
 #[test]
@@ -136,8 +144,9 @@ fn ring_read_costs_two_messages_under_load() {
     let text = "seed 1\nend 1s\nnetwork latency 1ms\nring a: 1 nodes\n\
                 traffic c: 20000/s, 100% get, keys uniform of 5, 4 clients\n";
     let session = run_to_end(text);
-    let all = session.final_metrics();
-    let per_read = all.iter().find(|metric| metric.name == "messages-per-read").map(|it| it.value);
+    let metrics = session.final_metrics();
+    let per_read =
+        metrics.iter().find(|metric| metric.name == "messages-per-read").map(|it| it.value);
     assert!(
         per_read.is_some_and(|per_read| (1_990_000..2_020_000).contains(&per_read)),
         "{per_read:?}"

@@ -90,7 +90,11 @@ fn ineffective_nemesis_fault_is_named() {
         per_seed.iter().all(|warnings| warnings.len() == 1 && warnings[0].0 == 4),
         "{per_seed:?}"
     );
-    assert!(per_seed[0][0].1.starts_with("nemesis fault `replay` had no effect in this run: no message"));
+    assert!(
+        per_seed[0][0]
+            .1
+            .starts_with("nemesis fault `replay` had no effect in this run: no message")
+    );
 }
 
 #[test]
@@ -137,7 +141,11 @@ fn rejected_nemesis_commands_do_not_warn() {
 #[test]
 fn pending_command_reports_blocker() {
     for (text, line, reason) in [
-        ("ring 4 nodes\nload 99 keys\nat 2s crash n2\nat 3s leave n2", 6, "n2: the change is blocked by n2"),
+        (
+            "ring 4 nodes\nload 99 keys\nat 2s crash n2\nat 3s leave n2",
+            6,
+            "n2: the change is blocked by n2",
+        ),
         ("ring 4 nodes\nload 99 keys\nat 2s crash controller\nat 3s leave n2", 6, "controller"),
         ("ring 2 nodes\nload 99 keys\nat 2s leave n1\nat 5s leave n2", 6, "no node would remain"),
         ("ring 4 nodes\nload 99 keys\nat 2s crash controller\nat 3s join n9", 6, "controller"),

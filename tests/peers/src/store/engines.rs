@@ -15,14 +15,14 @@ use shardlab::storage::disk::{
 use super::files::{Disk, KEY_BYTES, VALUE_BYTES, key, value};
 
 /// Cache size in bytes.
-const CACHE: u64 = 8 << 20;
+const CACHE_BYTES: u64 = 8 << 20;
 /// Memtable size, and the B-tree's WAL size between checkpoints.
-const MEMTABLE: u64 = 2 << 20;
-const BLOCK: u32 = 4096;
+const MEMTABLE_BYTES: u64 = 2 << 20;
+const BLOCK_BYTES: u32 = 4096;
 
 pub(crate) trait Store {
     /// Writes a value that encodes sequence number `seq`, with the configured durability.
-    fn put(&mut self, key: u32, number: u32);
+    fn put(&mut self, key: u32, seq: u32);
     /// Returns the sequence number of the key's latest write.
     fn get(&mut self, key: u32) -> Option<u32>;
     /// Waits for background flushes and compactions.
@@ -31,25 +31,29 @@ pub(crate) trait Store {
 
 /// Names and constructors. The flag makes every write sync.
 pub(crate) const ENGINES: [(&str, fn(&Path, bool) -> Box<dyn Store>); 4] = [
-    ("LSM", |dir, syncs| Box::new(ShardlabStore::new(lsm(), dir, syncs))),
-    ("B-tree", |dir, syncs| Box::new(ShardlabStore::new(btree(), dir, syncs))),
-    ("fjall 3.1", |dir, syncs| Box::new(Fjall::new(dir, syncs))),
-    ("redb 5.0", |dir, syncs| Box::new(Redb::new(dir, syncs))),
+    ("LSM", |dir, sync_writes| Box::new(ShardlabStore::new(lsm(), dir, sync_writes))),
+    ("B-tree", |dir, sync_writes| Box::new(ShardlabStore::new(btree(), dir, sync_writes))),
+    ("fjall 3.1", |dir, sync_writes| Box::new(Fjall::new(dir, sync_writes))),
+    ("redb 5.0", |dir, sync_writes| Box::new(Redb::new(dir, sync_writes))),
 ];
 
 fn lsm() -> EngineConfig {
     EngineConfig::Lsm(lsm::LsmConfig {
         compaction: lsm::CompactionStyle::Levelled,
-        memtable: MEMTABLE,
+        memtable_bytes: MEMTABLE_BYTES,
         fanout: 10,
-        filter: 10,
-        block: BLOCK,
-        cache: CACHE,
+        bloom_bits_per_key: 10,
+        block_bytes: BLOCK_BYTES,
+        cache_bytes: CACHE_BYTES,
     })
 }
 
 fn btree() -> EngineConfig {
-    EngineConfig::Btree(btree::BtreeConfig { page: BLOCK, cache: CACHE, log: MEMTABLE })
+    EngineConfig::Btree(btree::BtreeConfig {
+        page_bytes: BLOCK_BYTES,
+        cache_bytes: CACHE_BYTES,
+        max_wal_bytes: MEMTABLE_BYTES,
+    })
 }
 
 /// One of our engines on real files. Background work runs between operations, on the same thread.
@@ -58,14 +62,14 @@ struct ShardlabStore {
     disk: Disk,
     reads: Vec<BlockRead>,
     unacked_writes: u32,
-    answer: Option<StorageResponse>,
+    response: Option<StorageResponse>,
 }
 
 impl ShardlabStore {
-    fn new(setting: EngineConfig, dir: &Path, syncs: bool) -> Self {
-        let (engine, _) = DiskEngine::open(setting, StorageBugs::default(), &Files::default());
-        let disk = Disk::new(dir, syncs);
-        Self { engine, disk, reads: Vec::new(), unacked_writes: 0, answer: None }
+    fn new(config: EngineConfig, dir: &Path, sync_writes: bool) -> Self {
+        let (engine, _) = DiskEngine::open(config, StorageBugs::default(), &Files::default());
+        let disk = Disk::new(dir, sync_writes);
+        Self { engine, disk, reads: Vec::new(), unacked_writes: 0, response: None }
     }
 
     fn handle_output(&mut self, out: EngineOutput) {
@@ -74,8 +78,8 @@ impl ShardlabStore {
             self.unacked_writes += 1;
         }
         self.reads.extend(out.reads);
-        if let Some((_, answer, _)) = out.responses.into_iter().next() {
-            self.answer = Some(answer);
+        if let Some((_, response, _)) = out.responses.into_iter().next() {
+            self.response = Some(response);
         }
     }
 
@@ -100,8 +104,8 @@ impl ShardlabStore {
         self.engine.submit(0, op, &mut out);
         self.handle_output(out);
         loop {
-            if let Some(answer) = self.answer.take() {
-                return answer;
+            if let Some(response) = self.response.take() {
+                return response;
             }
             assert!(self.step(), "{op:?} never completed");
         }
@@ -110,14 +114,14 @@ impl ShardlabStore {
 
 impl Store for ShardlabStore {
     fn put(&mut self, key: u32, _: u32) {
-        self.execute(StorageOp::Put(key.into(), VALUE_BYTES as u32));
+        self.execute(StorageOp::Put { key: key.into(), value_len: VALUE_BYTES as u32 });
     }
 
     fn get(&mut self, key: u32) -> Option<u32> {
         let StorageResponse::Found(found) = self.execute(StorageOp::Get(key.into())) else {
             return None;
         };
-        Some(number(&value(found?.seq)))
+        Some(decode_seq(&value(found?.seq)))
     }
 
     fn quiesce(&mut self) {
@@ -126,51 +130,54 @@ impl Store for ShardlabStore {
 }
 
 /// Reads the sequence number at the start of a value.
-fn number(value: &[u8]) -> u32 {
+fn decode_seq(value: &[u8]) -> u32 {
     u32::from_le_bytes(black_box(value)[..4].try_into().expect("slice has four bytes"))
 }
 
 struct Fjall {
     database: fjall::Database,
     rows: fjall::Keyspace,
-    syncs: bool,
+    sync_writes: bool,
 }
 
 impl Fjall {
-    fn new(dir: &Path, syncs: bool) -> Self {
-        let database = fjall::Database::builder(dir).cache_size(CACHE).open().expect("failed to open the database");
-        let plain = || {
+    fn new(dir: &Path, sync_writes: bool) -> Self {
+        let database = fjall::Database::builder(dir)
+            .cache_size(CACHE_BYTES)
+            .open()
+            .expect("failed to open the database");
+        let uncompressed = || {
             KeyspaceCreateOptions::default()
-                .max_memtable_size(MEMTABLE)
+                .max_memtable_size(MEMTABLE_BYTES)
                 .data_block_compression_policy(CompressionPolicy::all(CompressionType::None))
         };
-        let rows = database.keyspace("rows", plain).expect("failed to create the keyspace");
-        Self { database, rows, syncs }
+        let rows = database.keyspace("rows", uncompressed).expect("failed to create the keyspace");
+        Self { database, rows, sync_writes }
     }
 }
 
 impl Store for Fjall {
-    fn put(&mut self, key_id: u32, number: u32) {
-        self.rows.insert(key(key_id), value(number)).expect("write failed");
-        if self.syncs {
+    fn put(&mut self, key_id: u32, seq: u32) {
+        self.rows.insert(key(key_id), value(seq)).expect("write failed");
+        if self.sync_writes {
             self.database.persist(PersistMode::SyncData).expect("flush failed");
         }
     }
 
     fn get(&mut self, key_id: u32) -> Option<u32> {
-        self.rows.get(key(key_id)).expect("read failed").map(|value| number(&value))
+        self.rows.get(key(key_id)).expect("read failed").map(|value| decode_seq(&value))
     }
 
     fn quiesce(&mut self) {
         // Writes can starve fjall's background memtable rotation, so force it.
-        if self.database.write_buffer_size() > MEMTABLE {
+        if self.database.write_buffer_size() > MEMTABLE_BYTES {
             self.rows.rotate_memtable_and_wait().expect("flush failed");
         }
-        let mut quiet = 0;
-        while quiet < 5 {
-            let works =
+        let mut idle_polls = 0;
+        while idle_polls < 5 {
+            let is_busy =
                 self.database.outstanding_flushes() + self.database.active_compactions() > 0;
-            quiet = if works { 0 } else { quiet + 1 };
+            idle_polls = if is_busy { 0 } else { idle_polls + 1 };
             std::thread::sleep(Duration::from_millis(2));
         }
     }
@@ -181,16 +188,17 @@ const ROWS: TableDefinition<'_, &[u8; KEY_BYTES], &[u8; VALUE_BYTES]> =
 
 struct Redb {
     database: redb::Database,
-    syncs: bool,
+    sync_writes: bool,
 }
 
 impl Redb {
-    fn new(dir: &Path, syncs: bool) -> Self {
+    fn new(dir: &Path, sync_writes: bool) -> Self {
         let mut builder = redb::Database::builder();
-        let database = builder.set_cache_size(CACHE as usize).create(dir.join("redb"));
-        let mut it = Self { database: database.expect("failed to create the file"), syncs };
-        it.write(|_| {}, Durability::Immediate);
-        it
+        let database = builder.set_cache_size(CACHE_BYTES as usize).create(dir.join("redb"));
+        let mut store =
+            Self { database: database.expect("failed to create the file"), sync_writes };
+        store.write(|_| {}, Durability::Immediate);
+        store
     }
 
     fn write(
@@ -206,11 +214,11 @@ impl Redb {
 }
 
 impl Store for Redb {
-    fn put(&mut self, key_id: u32, number: u32) {
-        let durability = if self.syncs { Durability::Immediate } else { Durability::None };
+    fn put(&mut self, key_id: u32, seq: u32) {
+        let durability = if self.sync_writes { Durability::Immediate } else { Durability::None };
         self.write(
             |rows| {
-                rows.insert(&key(key_id), &value(number)).expect("write failed");
+                rows.insert(&key(key_id), &value(seq)).expect("write failed");
             },
             durability,
         );
@@ -219,7 +227,7 @@ impl Store for Redb {
     fn get(&mut self, key_id: u32) -> Option<u32> {
         let transaction = self.database.begin_read().expect("read failed");
         let rows = transaction.open_table(ROWS).expect("failed to open the table");
-        rows.get(&key(key_id)).expect("read failed").map(|found| number(found.value()))
+        rows.get(&key(key_id)).expect("read failed").map(|found| decode_seq(found.value()))
     }
 
     fn quiesce(&mut self) {

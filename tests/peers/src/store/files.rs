@@ -21,14 +21,14 @@ pub(crate) const KEY_BYTES: usize = 16;
 const PAGE_HEADER_BYTES: usize = 20;
 
 /// Order-preserving key encoding.
-pub(crate) fn key(of: u32) -> [u8; KEY_BYTES] {
-    u128::from(of).to_be_bytes()
+pub(crate) fn key(key_id: u32) -> [u8; KEY_BYTES] {
+    u128::from(key_id).to_be_bytes()
 }
 
 /// A value consisting of the write's sequence number and padding.
-pub(crate) fn value(number: u32) -> [u8; VALUE_BYTES] {
+pub(crate) fn value(seq: u32) -> [u8; VALUE_BYTES] {
     let mut value = [0x5a; VALUE_BYTES];
-    value[..4].copy_from_slice(&number.to_le_bytes());
+    value[..4].copy_from_slice(&seq.to_le_bytes());
     value
 }
 
@@ -43,13 +43,13 @@ struct BlockFile {
 pub(crate) struct Disk {
     dir: PathBuf,
     files: BTreeMap<u32, BlockFile>,
-    syncs: bool,
-    bytes: Vec<u8>,
+    sync_writes: bool,
+    buffer: Vec<u8>,
 }
 
 impl Disk {
-    pub(crate) fn new(dir: &Path, syncs: bool) -> Self {
-        Self { dir: dir.into(), files: BTreeMap::new(), syncs, bytes: Vec::new() }
+    pub(crate) fn new(dir: &Path, sync_writes: bool) -> Self {
+        Self { dir: dir.into(), files: BTreeMap::new(), sync_writes, buffer: Vec::new() }
     }
 
     fn path(&self, file: u32) -> PathBuf {
@@ -58,55 +58,55 @@ impl Disk {
 
     /// Applies changes, coalescing adjacent blocks into one write.
     pub(crate) fn apply(&mut self, changes: Vec<FileChange>) {
-        let mut bytes = std::mem::take(&mut self.bytes);
-        let mut written: Option<(u32, u64)> = None;
+        let mut bytes = std::mem::take(&mut self.buffer);
+        let mut buffer_start: Option<(u32, u64)> = None;
         for change in changes {
             match change {
                 FileChange::Remove(file) => {
-                    self.flush(&mut written, &mut bytes);
+                    self.flush(&mut buffer_start, &mut bytes);
                     if self.files.remove(&file).is_some() {
                         fs::remove_file(self.path(file)).expect("failed to remove the file");
                     }
                 }
-                FileChange::Write(place, block) => {
-                    let path = self.path(place.file);
-                    let block_file = self.files.entry(place.file).or_insert_with(|| {
+                FileChange::Write(addr, block) => {
+                    let path = self.path(addr.file);
+                    let block_file = self.files.entry(addr.file).or_insert_with(|| {
                         let options =
                             File::options().read(true).write(true).create(true).open(path);
                         let file = options.expect("failed to create the file");
                         BlockFile { file, blocks: BTreeMap::new(), end: 0 }
                     });
-                    let at = match &block {
-                        Block::Page(page) if place.file == PAGE_FILE => {
-                            u64::from(place.block) * u64::from(page.size)
+                    let offset = match &block {
+                        Block::Page(page) if addr.file == PAGE_FILE => {
+                            u64::from(addr.block) * u64::from(page.size)
                         }
                         _ => block_file.end,
                     };
-                    let follows = written.is_some_and(|(file, from)| {
-                        file == place.file && from + bytes.len() as u64 == at
+                    let is_contiguous = buffer_start.is_some_and(|(file, from)| {
+                        file == addr.file && from + bytes.len() as u64 == offset
                     });
-                    if !follows {
-                        self.flush(&mut written, &mut bytes);
-                        written = Some((place.file, at));
+                    if !is_contiguous {
+                        self.flush(&mut buffer_start, &mut bytes);
+                        buffer_start = Some((addr.file, offset));
                     }
                     let before = bytes.len();
                     encode(&block, &mut bytes);
                     let length = bytes.len() - before;
-                    let block_file = self.files.get_mut(&place.file).expect("inserted above");
-                    block_file.blocks.insert(place.block, (at, length));
-                    block_file.end = block_file.end.max(at + length as u64);
+                    let block_file = self.files.get_mut(&addr.file).expect("inserted above");
+                    block_file.blocks.insert(addr.block, (offset, length));
+                    block_file.end = block_file.end.max(offset + length as u64);
                 }
             }
         }
-        self.flush(&mut written, &mut bytes);
-        self.bytes = bytes;
+        self.flush(&mut buffer_start, &mut bytes);
+        self.buffer = bytes;
     }
 
-    fn flush(&self, written: &mut Option<(u32, u64)>, bytes: &mut Vec<u8>) {
-        if let Some((file, at)) = written.take() {
+    fn flush(&self, buffer_start: &mut Option<(u32, u64)>, bytes: &mut Vec<u8>) {
+        if let Some((file, offset)) = buffer_start.take() {
             let file = &self.files[&file].file;
-            file.write_all_at(bytes, at).expect("write failed");
-            if self.syncs {
+            file.write_all_at(bytes, offset).expect("write failed");
+            if self.sync_writes {
                 file.sync_data().expect("flush failed");
             }
         }
@@ -119,34 +119,36 @@ impl Disk {
         let Some(block_file) = self.files.get(&file) else {
             return vec![Block::Torn; read.count as usize];
         };
-        let places: Vec<_> =
-            (block..block + read.count).map(|at| block_file.blocks.get(&at)).collect();
-        let (Some(Some((from, _))), Some(Some((last, length)))) = (places.first(), places.last())
+        let extents: Vec<_> =
+            (block..block + read.count).map(|index| block_file.blocks.get(&index)).collect();
+        let (Some(Some((from, _))), Some(Some((last, length)))) = (extents.first(), extents.last())
         else {
             return vec![Block::Torn; read.count as usize];
         };
-        self.bytes.resize((last - from) as usize + length, 0);
-        block_file.file.read_exact_at(&mut self.bytes, *from).expect("read failed");
-        let block = |place: Option<&(u64, usize)>| match place {
-            Some((at, length)) => decode(file, &self.bytes[(at - from) as usize..][..*length]),
+        self.buffer.resize((last - from) as usize + length, 0);
+        block_file.file.read_exact_at(&mut self.buffer, *from).expect("read failed");
+        let block = |extent: Option<&(u64, usize)>| match extent {
+            Some((offset, length)) => {
+                decode(file, &self.buffer[(offset - from) as usize..][..*length])
+            }
             None => Block::Torn,
         };
-        places.into_iter().map(block).collect()
+        extents.into_iter().map(block).collect()
     }
 }
 
-fn put(number: u32, bytes: &mut Vec<u8>) {
+fn put_u32(number: u32, bytes: &mut Vec<u8>) {
     bytes.extend_from_slice(&number.to_le_bytes());
 }
 
 fn encode_entries(entries: &[Entry], bytes: &mut Vec<u8>) {
-    put(entries.len() as u32, bytes);
-    put(0, bytes);
+    put_u32(entries.len() as u32, bytes);
+    put_u32(0, bytes);
     for entry in entries {
         bytes.extend_from_slice(&key(entry.key as u32));
-        put(entry.len.unwrap_or(u32::MAX), bytes);
-        put(entry.seq, bytes);
-        if entry.len.is_some() {
+        put_u32(entry.value_len.unwrap_or(u32::MAX), bytes);
+        put_u32(entry.seq, bytes);
+        if entry.value_len.is_some() {
             bytes.extend_from_slice(&value(entry.seq));
         }
     }
@@ -160,20 +162,20 @@ fn encode(block: &Block, bytes: &mut Vec<u8>) {
             // Benchmark keys fit in 32 bits. `u32::MAX` means unbounded.
             let [low, high] = [page.low, page.high].map(|key| key.min(u32::MAX.into()) as u32);
             for number in [page.id, page.height, low, high, page.size] {
-                put(number, bytes);
+                put_u32(number, bytes);
             }
             match &page.kind {
                 PageKind::Leaf(entries) => encode_entries(entries, bytes),
                 PageKind::Inner(_) => {}
             }
         }
-        Block::Table(_) | Block::Manifest(_) | Block::Root(_) | Block::Torn => {}
+        Block::Table(_) | Block::Manifest(_) | Block::Superblock(_) | Block::Torn => {}
     }
     bytes.resize(from + block.bytes() as usize, 0);
     // Use checksums, as redb and fjall do.
-    if let Some(at) = checksum_offset(block) {
-        let sum = XxHash3_64::oneshot(&bytes[from + at + 4..]) as u32;
-        bytes[from + at..from + at + 4].copy_from_slice(&sum.to_le_bytes());
+    if let Some(offset) = checksum_offset(block) {
+        let sum = XxHash3_64::oneshot(&bytes[from + offset + 4..]) as u32;
+        bytes[from + offset..from + offset + 4].copy_from_slice(&sum.to_le_bytes());
     }
 }
 
@@ -182,27 +184,30 @@ fn checksum_offset(block: &Block) -> Option<usize> {
     match block {
         Block::WalRecord(_) | Block::Data(_) => Some(4),
         Block::Page(_) => Some(PAGE_HEADER_BYTES + 4),
-        Block::Table(_) | Block::Manifest(_) | Block::Root(_) | Block::Torn => None,
+        Block::Table(_) | Block::Manifest(_) | Block::Superblock(_) | Block::Torn => None,
     }
 }
 
-fn number(bytes: &[u8], at: usize) -> u32 {
-    u32::from_le_bytes(bytes[at..at + 4].try_into().expect("slice has four bytes"))
+fn read_u32(bytes: &[u8], offset: usize) -> u32 {
+    u32::from_le_bytes(bytes[offset..offset + 4].try_into().expect("slice has four bytes"))
 }
 
 fn decode_entries(bytes: &[u8]) -> Vec<Entry> {
-    assert_eq!(number(bytes, 4), XxHash3_64::oneshot(&bytes[8..]) as u32, "checksum mismatch");
-    let mut at = 8;
+    assert_eq!(read_u32(bytes, 4), XxHash3_64::oneshot(&bytes[8..]) as u32, "checksum mismatch");
+    let mut offset = 8;
     let entry = |_| {
         let key = u32::from_be_bytes(
-            bytes[at + KEY_BYTES - 4..at + KEY_BYTES].try_into().expect("slice has four bytes"),
+            bytes[offset + KEY_BYTES - 4..offset + KEY_BYTES]
+                .try_into()
+                .expect("slice has four bytes"),
         );
-        let (len, seq) = (number(bytes, at + KEY_BYTES), number(bytes, at + KEY_BYTES + 4));
-        let len = (len != u32::MAX).then_some(len);
-        at += KEY_BYTES + 8 + len.unwrap_or(0) as usize;
-        Entry { key: key.into(), seq, len }
+        let (len, seq) =
+            (read_u32(bytes, offset + KEY_BYTES), read_u32(bytes, offset + KEY_BYTES + 4));
+        let value_len = (len != u32::MAX).then_some(len);
+        offset += KEY_BYTES + 8 + value_len.unwrap_or(0) as usize;
+        Entry { key: key.into(), seq, value_len }
     };
-    (0..number(bytes, 0)).map(entry).collect()
+    (0..read_u32(bytes, 0)).map(entry).collect()
 }
 
 /// Decodes an SSTable data block or a B-tree leaf. Other blocks stay in memory.
@@ -210,8 +215,8 @@ fn decode(file: u32, bytes: &[u8]) -> Block {
     if file != PAGE_FILE {
         return Block::Data(decode_entries(bytes).into());
     }
-    let [id, height, low, high, room] = [0, 4, 8, 12, 16].map(|at| number(bytes, at));
+    let [id, height, low, high, size] = [0, 4, 8, 12, 16].map(|offset| read_u32(bytes, offset));
     let [low, high] = [low, high].map(|key| if key == u32::MAX { u64::MAX } else { key.into() });
     let kind = PageKind::Leaf(decode_entries(&bytes[PAGE_HEADER_BYTES..]));
-    Block::Page(Rc::new(Page { id, height, low, high, size: room, kind }))
+    Block::Page(Rc::new(Page { id, height, low, high, size: size, kind }))
 }

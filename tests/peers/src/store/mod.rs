@@ -17,38 +17,38 @@ use shardlab::base::Rng;
 use crate::measure::report_target;
 use engines::ENGINES;
 
-const COUNT: u32 = 100_000;
+const OPERATIONS: u32 = 100_000;
 const ROUNDS: usize = 5;
 /// A key and a value.
-const ROW: f64 = (files::KEY_BYTES + files::VALUE_BYTES) as f64;
+const ROW_BYTES: f64 = (files::KEY_BYTES + files::VALUE_BYTES) as f64;
 
 /// Microseconds per write and read, and write, read and space amplification.
 #[derive(Clone, Copy, Default)]
 struct EngineStats {
-    write: f64,
-    read: f64,
-    written: f64,
-    fetched: f64,
-    space: f64,
+    write_micros: f64,
+    read_micros: f64,
+    write_amplification: f64,
+    read_amplification: f64,
+    space_amplification: f64,
 }
 
 pub(crate) fn store() -> bool {
     let dir = dir();
     println!(
-        "store: {COUNT} random writes and as many random reads; files of all engines in {}",
+        "store: {OPERATIONS} random writes and as many random reads; files of all engines in {}",
         dir.display()
     );
     let mut passed = true;
-    for (syncs, what) in [(false, "buffered by the OS"), (true, "synced")] {
-        println!("each write {what}{}", if syncs { "" } else { " (redb: kept in memory)" });
+    for (syncs, name) in [(false, "buffered by the OS"), (true, "synced")] {
+        println!("each write {name}{}", if syncs { "" } else { " (redb: kept in memory)" });
         let mut all = [[EngineStats::default(); ENGINES.len()]; ROUNDS];
         for round in &mut all {
             for (stats, (_, open)) in round.iter_mut().zip(ENGINES) {
                 *stats = measure(&dir, |dir| open(dir, syncs));
             }
         }
-        let median = |at: usize, of: fn(&EngineStats) -> f64| {
-            let mut all = all.map(|round| of(&round[at]));
+        let median = |engine: usize, field: fn(&EngineStats) -> f64| {
+            let mut all = all.map(|round| field(&round[engine]));
             all.sort_by(f64::total_cmp);
             all[ROUNDS / 2]
         };
@@ -56,22 +56,23 @@ pub(crate) fn store() -> bool {
             "{:>12} {:>10} {:>10} {:>9} {:>9} {:>9}",
             "", "write", "read", "write amp", "read amp", "space amp"
         );
-        for (at, (name, _)) in ENGINES.iter().enumerate() {
+        for (engine, (name, _)) in ENGINES.iter().enumerate() {
             println!(
                 "{name:>12} {:>7.2} µs {:>7.2} µs {:>8.1}x {:>8.1}x {:>8.1}x",
-                median(at, |it| it.write),
-                median(at, |it| it.read),
-                median(at, |it| it.written),
-                median(at, |it| it.fetched),
-                median(at, |it| it.space),
+                median(engine, |it| it.write_micros),
+                median(engine, |it| it.read_micros),
+                median(engine, |it| it.write_amplification),
+                median(engine, |it| it.read_amplification),
+                median(engine, |it| it.space_amplification),
             );
         }
-        for own in [0, 1] {
-            for (what, of) in
-                [("writes", (|it| it.write) as fn(&EngineStats) -> f64), ("reads", |it| it.read)]
-            {
-                let ratio = median(own, of) / median(2, of).min(median(3, of));
-                let label = format!("{} {what} vs the faster peer", ENGINES[own].0);
+        for our_engine in [0, 1] {
+            for (name, field) in [
+                ("writes", (|it| it.write_micros) as fn(&EngineStats) -> f64),
+                ("reads", |it| it.read_micros),
+            ] {
+                let ratio = median(our_engine, field) / median(2, field).min(median(3, field));
+                let label = format!("{} {name} vs the faster peer", ENGINES[our_engine].0);
                 passed &= report_target(&label, &format!("{ratio:.2}"), "at most 2", ratio <= 2.0);
             }
         }
@@ -91,37 +92,37 @@ fn measure(dir: &Path, open: impl FnOnce(&Path) -> Box<dyn engines::Store>) -> E
     let _ = std::fs::remove_dir_all(dir);
     std::fs::create_dir_all(dir).expect("failed to create the directory");
     let mut store = open(dir);
-    let mut newest = vec![None; COUNT as usize];
+    let mut newest = vec![None; OPERATIONS as usize];
     let mut rng = Rng::derive(17, 1);
-    let (before, started) = (io_bytes(), now());
-    for number in 1..=COUNT {
-        let key = rng.below(u64::from(COUNT)) as u32;
-        store.put(key, number);
-        newest[key as usize] = Some(number);
+    let (before, started) = (io_bytes(), cpu_seconds());
+    for seq in 1..=OPERATIONS {
+        let key = rng.below(u64::from(OPERATIONS)) as u32;
+        store.put(key, seq);
+        newest[key as usize] = Some(seq);
     }
     store.quiesce();
-    let (between, write) = (io_bytes(), now() - started);
-    let live = newest.iter().flatten().count() as f64 * ROW;
-    let space = size(dir) as f64 / live;
-    let started = now();
-    for _ in 0..COUNT {
-        let key = rng.below(u64::from(COUNT)) as u32;
+    let (between, write) = (io_bytes(), cpu_seconds() - started);
+    let live_bytes = newest.iter().flatten().count() as f64 * ROW_BYTES;
+    let space_amplification = size(dir) as f64 / live_bytes;
+    let started = cpu_seconds();
+    for _ in 0..OPERATIONS {
+        let key = rng.below(u64::from(OPERATIONS)) as u32;
         assert_eq!(store.get(key), newest[key as usize], "a read of key {key}");
     }
-    let read = now() - started;
-    let (after, each) = (io_bytes(), 1e6 / f64::from(COUNT));
-    let logical_bytes = f64::from(COUNT) * ROW;
+    let read = cpu_seconds() - started;
+    let (after, to_micros_per_op) = (io_bytes(), 1e6 / f64::from(OPERATIONS));
+    let logical_bytes = f64::from(OPERATIONS) * ROW_BYTES;
     EngineStats {
-        write: write * each,
-        read: read * each,
-        written: (between.1 - before.1) as f64 / logical_bytes,
-        fetched: (after.0 - between.0) as f64 / logical_bytes,
-        space,
+        write_micros: write * to_micros_per_op,
+        read_micros: read * to_micros_per_op,
+        write_amplification: (between.1 - before.1) as f64 / logical_bytes,
+        read_amplification: (after.0 - between.0) as f64 / logical_bytes,
+        space_amplification,
     }
 }
 
 /// CPU seconds of all threads.
-fn now() -> f64 {
+fn cpu_seconds() -> f64 {
     let time = clock_gettime(ClockId::ProcessCPUTime);
     time.tv_sec as f64 + time.tv_nsec as f64 / 1e9
 }

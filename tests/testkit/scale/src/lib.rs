@@ -107,14 +107,14 @@ pub fn seeds(quick: usize, full: RangeInclusive<u64>) -> Vec<u64> {
 /// Unlike a shared thread pool, scoped threads inherit the calling test's output capture.
 pub fn par_map<T: Sync, R: Send>(items: &[T], map: impl Fn(&T) -> R + Sync) -> Vec<R> {
     let next = AtomicUsize::new(0);
-    let claim = || {
+    let process_next = || {
         let index = next.fetch_add(1, Ordering::Relaxed);
         Some((index, map(items.get(index)?)))
     };
-    let work = || std::iter::from_fn(claim).collect::<Vec<_>>();
+    let run_worker = || std::iter::from_fn(process_next).collect::<Vec<_>>();
     let cores = thread::available_parallelism().map_or(1, NonZero::get);
     let mut results: Vec<_> = thread::scope(|scope| {
-        let workers: Vec<_> = (0..cores).map(|_| scope.spawn(work)).collect();
+        let workers: Vec<_> = (0..cores).map(|_| scope.spawn(run_worker)).collect();
         let joined = workers.into_iter().map(thread::ScopedJoinHandle::join);
         joined.flat_map(|part| part.unwrap_or_else(|error| panic::resume_unwind(error))).collect()
     });

@@ -3,15 +3,17 @@
 use shardlab_base::Rng;
 
 /// Creates and fills the table `test`.
-pub const TABLE: &str = "create table test (id int primary key, value int, code int unique);
+pub const CREATE_TEST_TABLE: &str =
+    "create table test (id int primary key, value int, code int unique);
     insert into test values (1, 10, 1), (2, 20, 2), (3, 30, 3);";
 
 /// Creates `child`, whose column `up` references its parent row in `test`. Replace the placeholder
 /// "RULES" with one of [`REFERENTIAL_ACTIONS`].
-pub const CHILDREN: &str = "create table child (id int primary key, up int references test RULES);
+pub const CREATE_CHILD_TABLE: &str =
+    "create table child (id int primary key, up int references test RULES);
     insert into child values (1, 1), (2, 1), (3, 2), (4, null);";
 
-pub const RULES: [&str; 4] = [
+pub const REFERENTIAL_ACTIONS: [&str; 4] = [
     "",
     "on delete cascade on update cascade",
     "on delete set null on update cascade",
@@ -19,10 +21,11 @@ pub const RULES: [&str; 4] = [
 ];
 
 /// Selects each row of `child` as one string.
-pub const ALL_CHILDREN: &str = "select id || '=' || coalesce(up, 0) from child";
+pub const SELECT_CHILD_ROWS: &str = "select id || '=' || coalesce(up, 0) from child";
 
 /// Selects each row of `test` as one string.
-pub const ALL: &str = "select id || '=' || value || '/' || coalesce(code, 0) from test";
+pub const SELECT_TEST_ROWS: &str =
+    "select id || '=' || value || '/' || coalesce(code, 0) from test";
 
 fn condition(rng: &mut Rng) -> String {
     match rng.below(8) {
@@ -42,11 +45,11 @@ pub fn statement(rng: &mut Rng) -> String {
     let (id, value) = (rng.between(1, 6), 10 * rng.between(1, 4));
     let code = rng.between(1, 7);
     match rng.below(16) {
-        0..=3 => format!("{ALL} where {filter}"),
+        0..=3 => format!("{SELECT_TEST_ROWS} where {filter}"),
         4 | 5 => {
             let strength = ["update", "no key update", "share", "key share"][rng.below(4) as usize];
             let wait_policy = ["", "", " nowait", " skip locked"][rng.below(4) as usize];
-            format!("{ALL} where {filter} for {strength}{wait_policy}")
+            format!("{SELECT_TEST_ROWS} where {filter} for {strength}{wait_policy}")
         }
         6 | 7 => format!("update test set value = value + 5 where {filter} {returning}"),
         8 | 9 => format!("update test set value = {value} where {filter} {returning}"),
@@ -69,9 +72,9 @@ pub fn foreign_key_statement(rng: &mut Rng) -> String {
     let (id, parent_id) = (rng.between(1, 6), rng.between(1, 5));
     let returning = "returning id || '=' || coalesce(up, 0)";
     match rng.below(14) {
-        0 | 1 => format!("{ALL} where id = {parent_id}"),
-        2 => ALL_CHILDREN.into(),
-        3 => format!("{ALL_CHILDREN} where up = {parent_id}"),
+        0 | 1 => format!("{SELECT_TEST_ROWS} where id = {parent_id}"),
+        2 => SELECT_CHILD_ROWS.into(),
+        3 => format!("{SELECT_CHILD_ROWS} where up = {parent_id}"),
         4 | 5 => format!("insert into child values ({id}, {parent_id}) {returning}"),
         6 | 7 => format!("update child set up = {parent_id} where id = {id} {returning}"),
         8 => format!("delete from child where up = {parent_id} {returning}"),
@@ -85,7 +88,7 @@ pub fn foreign_key_statement(rng: &mut Rng) -> String {
         12 => format!("insert into test values ({id}, 10, {id}) returning id || '=' || value"),
         _ => {
             let strength = ["update", "no key update", "share", "key share"][rng.below(4) as usize];
-            format!("{ALL} where id = {parent_id} for {strength}")
+            format!("{SELECT_TEST_ROWS} where id = {parent_id} for {strength}")
         }
     }
 }

@@ -15,7 +15,11 @@ pub fn cluster(shards: usize, setup: &str) -> Cluster {
 
 /// Executes statements that must succeed, and returns the reply to the last one.
 pub fn reply(cluster: &mut Cluster, sql: &str) -> Reply {
-    cluster.run(sql).unwrap_or_else(|it| panic!("{}", it.render(sql))).pop().unwrap_or_default()
+    cluster
+        .run(sql)
+        .unwrap_or_else(|error| panic!("{}", error.render(sql)))
+        .pop()
+        .unwrap_or_default()
 }
 
 /// The rows of [`reply`] in psql's unaligned format.

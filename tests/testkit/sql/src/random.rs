@@ -34,7 +34,7 @@ const TABLES: [(&str, &[&str]); 4] = [
     ("t4", &["k", "a", "s1"]),
 ];
 
-const WORDS: [&str; 8] = ["", "a", "ab", "abc", "b", "B", "x%y", "zz"];
+const TEXT_VALUES: [&str; 8] = ["", "a", "ab", "abc", "b", "B", "x%y", "zz"];
 
 impl QueryGenerator {
     #[must_use]
@@ -42,51 +42,59 @@ impl QueryGenerator {
         Self { rng: Rng::derive(seed, 7), alias_count: 0 }
     }
 
-    fn below(&mut self, count: u64) -> u64 {
+    fn random_below(&mut self, count: u64) -> u64 {
         self.rng.below(count)
     }
 
     fn choose<T: Clone>(&mut self, list: &[T]) -> T {
-        list[self.below(list.len() as u64) as usize].clone()
+        list[self.random_below(list.len() as u64) as usize].clone()
     }
 
-    fn chance(&mut self, percent: u64) -> bool {
-        self.below(100) < percent
+    fn percent_chance(&mut self, percent: u64) -> bool {
+        self.random_below(100) < percent
     }
 
     fn integer_literal(&mut self) -> String {
-        if self.chance(10) { "NULL".into() } else { (self.below(12) as i64 - 2).to_string() }
+        if self.percent_chance(10) {
+            "NULL".into()
+        } else {
+            (self.random_below(12) as i64 - 2).to_string()
+        }
     }
 
     fn text_literal(&mut self) -> String {
-        if self.chance(8) { "NULL".into() } else { format!("'{}'", self.choose(&WORDS)) }
+        if self.percent_chance(8) {
+            "NULL".into()
+        } else {
+            format!("'{}'", self.choose(&TEXT_VALUES))
+        }
     }
 
     /// Statements that create and populate the tables.
     pub fn setup_statements(&mut self) -> Vec<String> {
         let mut statements = Vec::new();
         for (name, columns) in TABLES {
-            let kind = |column: &&str| match column.as_bytes()[0] {
+            let column_def = |column: &&str| match column.as_bytes()[0] {
                 b's' => format!("{column} TEXT"),
                 b'r' => format!("{column} REAL"),
                 b'k' => format!("{column} INTEGER PRIMARY KEY"),
                 _ => format!("{column} INTEGER"),
             };
-            let column_defs: Vec<String> = columns.iter().map(kind).collect();
+            let column_defs: Vec<String> = columns.iter().map(column_def).collect();
             statements.push(format!("CREATE TABLE {name} ({})", column_defs.join(", ")));
-            if self.chance(40) {
+            if self.percent_chance(40) {
                 statements.push(format!(
                     "CREATE INDEX {name}_i ON {name} ({}, {})",
                     columns[1], columns[0]
                 ));
             }
-            for row in 0..self.below(12) {
+            for row in 0..self.random_below(12) {
                 let mut values = Vec::new();
                 for column in columns {
                     values.push(match column.as_bytes()[0] {
                         b's' => self.text_literal(),
                         // Halves, so that sums are exact in any order.
-                        b'r' => format!("{}.5", self.below(9)),
+                        b'r' => format!("{}.5", self.random_below(9)),
                         b'k' => row.to_string(),
                         _ => self.integer_literal(),
                     });
@@ -99,7 +107,7 @@ impl QueryGenerator {
 
     pub fn next_query(&mut self) -> GeneratedQuery {
         self.alias_count = 0;
-        if self.chance(12) {
+        if self.percent_chance(12) {
             return self.set_operation();
         }
         let (sql, count) = self.select(&[], 2, None);
@@ -107,32 +115,32 @@ impl QueryGenerator {
     }
 
     fn add_order_and_limit(&mut self, sql: String, count: usize) -> GeneratedQuery {
-        if !self.chance(40) {
+        if !self.percent_chance(40) {
             return GeneratedQuery { sql, is_ordered: false };
         }
         let mut keys: Vec<String> = (1..=count).map(|index| index.to_string()).collect();
         for key in &mut keys {
-            if self.chance(30) {
+            if self.percent_chance(30) {
                 *key += " DESC";
             }
-            if self.chance(15) {
+            if self.percent_chance(15) {
                 *key += self.choose(&[" NULLS FIRST", " NULLS LAST"]);
             }
         }
         let mut sql = format!("{sql} ORDER BY {}", keys.join(", "));
-        if self.chance(60) {
-            sql += &format!(" LIMIT {}", self.below(9));
-            if self.chance(40) {
-                sql += &format!(" OFFSET {}", self.below(5));
+        if self.percent_chance(60) {
+            sql += &format!(" LIMIT {}", self.random_below(9));
+            if self.percent_chance(40) {
+                sql += &format!(" OFFSET {}", self.random_below(5));
             }
         }
         GeneratedQuery { sql, is_ordered: true }
     }
 
     fn set_operation(&mut self) -> GeneratedQuery {
-        let width = 1 + self.below(2) as usize;
+        let width = 1 + self.random_below(2) as usize;
         let mut sql = self.select(&[], 1, Some(width)).0;
-        for _ in 0..1 + self.below(3) {
+        for _ in 0..1 + self.random_below(3) {
             let operator = self.choose(&["UNION", "UNION ALL", "EXCEPT", "INTERSECT"]);
             sql += &format!(" {operator} {}", self.select(&[], 1, Some(width)).0);
         }
@@ -143,7 +151,7 @@ impl QueryGenerator {
     fn table_expression(&mut self, outer: &[Column], depth: u32) -> (String, Vec<Column>) {
         let mut sql = String::new();
         let mut columns: Vec<Column> = Vec::new();
-        let count = 1 + self.below(3);
+        let count = 1 + self.random_below(3);
         for index in 0..count {
             let (table, names) = self.choose(&TABLES);
             self.alias_count += 1;
@@ -156,7 +164,7 @@ impl QueryGenerator {
                     is_text: name.starts_with('s'),
                 })
                 .collect();
-            if depth > 0 && self.chance(12) {
+            if depth > 0 && self.percent_chance(12) {
                 let inner = self.select(&[], 0, Some(2)).0;
                 source = format!("(SELECT * FROM ({inner}) AS y{0}) AS {alias}", self.alias_count);
                 // The derived table's column names are unknown, so it only affects cardinality.
@@ -167,35 +175,37 @@ impl QueryGenerator {
                 columns = source_columns;
                 continue;
             }
-            let mut kinds =
+            let mut join_types =
                 vec![", ", " CROSS JOIN ", " JOIN ", " JOIN ", " LEFT JOIN ", " LEFT JOIN "];
             // SQLite 3.40 mishandles a RIGHT or FULL JOIN after a join with an always-false
             // condition.
             if index == 1 {
-                kinds.extend([" RIGHT JOIN ", " FULL JOIN "]);
+                join_types.extend([" RIGHT JOIN ", " FULL JOIN "]);
             }
-            let kind = self.choose(&kinds);
-            let numbers = |list: &[Column]| -> Vec<String> {
+            let join_type = self.choose(&join_types);
+            let numeric_columns = |list: &[Column]| -> Vec<String> {
                 list.iter().filter(|it| !it.is_text).map(|it| it.name.clone()).collect()
             };
-            let (left, right) = (numbers(&columns), numbers(&source_columns));
+            let (left, right) = (numeric_columns(&columns), numeric_columns(&source_columns));
             columns.append(&mut source_columns);
             // A comma binds more loosely than JOIN and would hide earlier tables from later ON
             // clauses.
-            let kind = if kind == ", " && index + 1 < count { " CROSS JOIN " } else { kind };
-            sql += &format!("{kind}{source}");
-            if kind.contains("CROSS") || kind == ", " {
+            let join_type =
+                if join_type == ", " && index + 1 < count { " CROSS JOIN " } else { join_type };
+            sql += &format!("{join_type}{source}");
+            if join_type.contains("CROSS") || join_type == ", " {
                 continue;
             }
-            let mut on = if left.is_empty() || right.is_empty() || self.chance(8) {
-                self.condition(&columns, outer, 0)
-            } else {
-                format!("{} = {}", self.choose(&left), self.choose(&right))
-            };
-            if self.chance(25) {
-                on += &format!(" AND {}", self.condition(&columns, outer, 0));
+            let mut join_condition =
+                if left.is_empty() || right.is_empty() || self.percent_chance(8) {
+                    self.condition(&columns, outer, 0)
+                } else {
+                    format!("{} = {}", self.choose(&left), self.choose(&right))
+                };
+            if self.percent_chance(25) {
+                join_condition += &format!(" AND {}", self.condition(&columns, outer, 0));
             }
-            sql += &format!(" ON {on}");
+            sql += &format!(" ON {join_condition}");
         }
         (sql, columns)
     }
@@ -203,27 +213,27 @@ impl QueryGenerator {
     /// A SELECT and its column count.
     fn select(&mut self, outer: &[Column], depth: u32, width: Option<usize>) -> (String, usize) {
         let (from, columns) = self.table_expression(outer, depth);
-        let filter = if self.chance(70) {
+        let filter = if self.percent_chance(70) {
             format!(" WHERE {}", self.condition(&columns, outer, depth))
         } else {
             String::new()
         };
-        let width = width.unwrap_or(1 + self.below(4) as usize);
-        if !self.chance(35) {
+        let width = width.unwrap_or(1 + self.random_below(4) as usize);
+        if !self.percent_chance(35) {
             let items: Vec<String> =
                 (0..width).map(|_| self.scalar_expr(&columns, outer, depth)).collect();
-            let distinct = if self.chance(20) { "DISTINCT " } else { "" };
+            let distinct = if self.percent_chance(20) { "DISTINCT " } else { "" };
             return (format!("SELECT {distinct}{} FROM {from}{filter}", items.join(", ")), width);
         }
         let mut keys = Vec::new();
-        for _ in 0..self.below(3) {
+        for _ in 0..self.random_below(3) {
             if !columns.is_empty() {
                 keys.push(self.choose(&columns));
             }
         }
         let mut items = Vec::new();
         for _ in 0..width {
-            items.push(if !keys.is_empty() && self.chance(40) {
+            items.push(if !keys.is_empty() && self.percent_chance(40) {
                 self.choose(&keys).name
             } else {
                 self.aggregate(&columns, outer)
@@ -237,12 +247,12 @@ impl QueryGenerator {
         if !keys.is_empty() {
             let keys: Vec<String> = keys.into_iter().map(|it| it.name).collect();
             sql += &format!(" GROUP BY {}", keys.join(", "));
-            if self.chance(30) {
+            if self.percent_chance(30) {
                 sql += &format!(
                     " HAVING {} {} {}",
                     self.aggregate(&columns, outer),
                     self.comparison(),
-                    self.below(6)
+                    self.random_below(6)
                 );
             }
         }
@@ -250,8 +260,8 @@ impl QueryGenerator {
     }
 
     fn aggregate(&mut self, columns: &[Column], outer: &[Column]) -> String {
-        let distinct = if self.chance(20) { "DISTINCT " } else { "" };
-        match self.below(6) {
+        let distinct = if self.percent_chance(20) { "DISTINCT " } else { "" };
+        match self.random_below(6) {
             0 => "count(*)".into(),
             1 => format!("count({distinct}{})", self.scalar_expr(columns, outer, 0)),
             2 => format!("min({})", self.scalar_expr(columns, outer, 0)),
@@ -271,13 +281,14 @@ impl QueryGenerator {
     }
 
     fn numeric_expr(&mut self, columns: &[Column], depth: u32) -> String {
-        if depth == 0 || self.chance(50) {
-            let column = if self.chance(80) { self.choose_column(columns, false) } else { None };
+        if depth == 0 || self.percent_chance(50) {
+            let column =
+                if self.percent_chance(80) { self.choose_column(columns, false) } else { None };
             return column.unwrap_or_else(|| self.integer_literal());
         }
         let depth = depth - 1;
         let left = self.numeric_expr(columns, depth);
-        match self.below(8) {
+        match self.random_below(8) {
             0 => format!("({left} + {})", self.numeric_expr(columns, depth)),
             1 => format!("({left} - {})", self.numeric_expr(columns, depth)),
             2 => format!("({left} * {})", self.numeric_expr(columns, depth)),
@@ -296,18 +307,18 @@ impl QueryGenerator {
     }
 
     fn text_expr(&mut self, columns: &[Column]) -> String {
-        let column = if self.chance(80) { self.choose_column(columns, true) } else { None };
+        let column = if self.percent_chance(80) { self.choose_column(columns, true) } else { None };
         let text = column.unwrap_or_else(|| self.text_literal());
-        match self.below(10) {
+        match self.random_below(10) {
             0 => format!("({text} || {})", self.text_literal()),
             1 => format!("upper({text})"),
-            2 => format!("substr({text}, {}, 2)", 1 + self.below(3)),
+            2 => format!("substr({text}, {}, 2)", 1 + self.random_below(3)),
             _ => text,
         }
     }
 
     fn scalar_expr(&mut self, columns: &[Column], outer: &[Column], depth: u32) -> String {
-        if depth > 0 && self.chance(10) {
+        if depth > 0 && self.percent_chance(10) {
             let scope: Vec<Column> = columns.iter().chain(outer).cloned().collect();
             let (from, source_columns) = self.table_expression(&scope, 0);
             let filter = self.condition(&source_columns, &scope, 0);
@@ -316,25 +327,29 @@ impl QueryGenerator {
                 self.aggregate(&source_columns, &scope)
             );
         }
-        if self.chance(30) { self.text_expr(columns) } else { self.numeric_expr(columns, 2) }
+        if self.percent_chance(30) {
+            self.text_expr(columns)
+        } else {
+            self.numeric_expr(columns, 2)
+        }
     }
 
     fn condition(&mut self, columns: &[Column], outer: &[Column], depth: u32) -> String {
         // Sometimes correlate with the outer query.
-        let mixed: Vec<Column>;
-        let columns = if !outer.is_empty() && self.chance(60) {
-            mixed = columns.iter().chain(outer).cloned().collect();
-            &mixed
+        let correlated_scope: Vec<Column>;
+        let columns = if !outer.is_empty() && self.percent_chance(60) {
+            correlated_scope = columns.iter().chain(outer).cloned().collect();
+            &correlated_scope
         } else {
             columns
         };
-        if self.chance(25) {
+        if self.percent_chance(25) {
             let (left, right) =
                 (self.condition(columns, outer, 0), self.condition(columns, outer, depth));
             return format!("({left} {} {right})", self.choose(&["AND", "OR"]));
         }
-        let not = if self.chance(20) { "NOT " } else { "" };
-        match self.below(if depth > 0 { 12 } else { 9 }) {
+        let not = if self.percent_chance(20) { "NOT " } else { "" };
+        match self.random_below(if depth > 0 { 12 } else { 9 }) {
             0 => format!("{not}{} IS NULL", self.numeric_expr(columns, 1)),
             1 => {
                 let (low, high) = (self.numeric_expr(columns, 0), self.numeric_expr(columns, 0));
@@ -342,7 +357,7 @@ impl QueryGenerator {
             }
             2 => {
                 let list: Vec<String> =
-                    (0..1 + self.below(4)).map(|_| self.integer_literal()).collect();
+                    (0..1 + self.random_below(4)).map(|_| self.integer_literal()).collect();
                 format!("{} {not}IN ({})", self.numeric_expr(columns, 0), list.join(", "))
             }
             3 => format!(

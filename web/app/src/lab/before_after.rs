@@ -4,7 +4,7 @@
 use leptos::html;
 use leptos::prelude::*;
 
-use shardlab_layout::halves::{ChangeRow, PeriodSummary, compare};
+use shardlab_layout::before_after::{ChangeRow, PeriodSummary, compare};
 use shardlab_layout::unit;
 use shardlab_ui::player::Player;
 use shardlab_ui::player::session::{BeforeAfterView, PeriodStats, Time, TimelineLanes};
@@ -15,22 +15,22 @@ use shardlab_ui::widgets::measure::use_visibility;
 const MAX_FAULT_CHOICES: usize = 4;
 
 /// The times and labels of the first faults. Simultaneous faults count once.
-fn faults(lanes: &TimelineLanes) -> Vec<(u64, String)> {
-    let mut found: Vec<(u64, String)> = Vec::new();
+fn first_faults(lanes: &TimelineLanes) -> Vec<(u64, String)> {
+    let mut choices: Vec<(u64, String)> = Vec::new();
     for fault in lanes.faults.iter().filter(|fault| fault.at.0 > 0) {
-        match found.last_mut() {
+        match choices.last_mut() {
             Some((at, _)) if *at == fault.at.0 => {}
-            _ => found.push((fault.at.0, fault.text.clone())),
+            _ => choices.push((fault.at.0, fault.text.clone())),
         }
     }
-    found.truncate(MAX_FAULT_CHOICES);
-    found
+    choices.truncate(MAX_FAULT_CHOICES);
+    choices
 }
 
-fn period_stats(stats: &PeriodStats) -> PeriodSummary {
+fn period_summary(stats: &PeriodStats) -> PeriodSummary {
     PeriodSummary {
         duration: stats.duration.0 as f64,
-        answered: stats.completed as f64,
+        completed: stats.completed as f64,
         failed: stats.failed as f64,
         mean: stats.mean.0 as f64,
         quantiles: stats.percentiles.map(|times| times.map(|latency| latency.0 as f64)),
@@ -44,22 +44,22 @@ pub fn BeforeAfter(
     revision: RwSignal<u64>,
 ) -> impl IntoView {
     let faults = Memo::new(move |_| {
-        let mut found = player.lanes.with(faults);
-        if found.is_empty() {
-            found.push((player.read(|session| session.end().0) / 2, "midpoint".to_owned()));
+        let mut choices = player.lanes.with(first_faults);
+        if choices.is_empty() {
+            choices.push((player.read(|session| session.end().0) / 2, "midpoint".to_owned()));
         }
-        found
+        choices
     });
     // `None` defaults to the first fault; `Some(None)` follows the playhead.
     let selected = RwSignal::new(None::<Option<u64>>);
-    let fault = Memo::new(move |_| {
+    let fixed_split_time = Memo::new(move |_| {
         let first = || faults.with(|faults| faults.first().map(|fault| fault.0));
         selected.get().unwrap_or_else(first)
     });
     let node = NodeRef::<html::Section>::new();
     let visible = use_visibility(node);
     let split_time = Memo::new(move |_| {
-        fault.get().unwrap_or_else(|| {
+        fixed_split_time.get().unwrap_or_else(|| {
             player.track_while_visible(visible);
             player.clock.get_untracked()
         })
@@ -80,7 +80,7 @@ pub fn BeforeAfter(
     });
     let button = move |(at, label): (Option<u64>, String)| {
         view! {
-            <Button label=label class="small" pressed=Memo::new(move |_| fault.get() == at) on_press=move |()| selected.set(Some(at)) />
+            <Button label=label class="small" pressed=Memo::new(move |_| fixed_split_time.get() == at) on_press=move |()| selected.set(Some(at)) />
         }
     };
     let buttons = move || {
@@ -93,14 +93,14 @@ pub fn BeforeAfter(
         <section class="halves" node_ref=node data-role="halves" aria-label="Before and after">
             <Tables title=title>
                 <div class="button-row" role="group" aria-label="Split time">{buttons}</div>
-                <div class="bars">{move || clusters.with(|clusters| clusters.iter().map(|it| table(it, clusters.len() > 1)).collect_view())}</div>
+                <div class="bars">{move || clusters.with(|clusters| clusters.iter().map(|cluster| table(cluster, clusters.len() > 1)).collect_view())}</div>
             </Tables>
         </section>
     }
 }
 
-fn table(comparison: &BeforeAfterView, has_multiple: bool) -> impl IntoView + use<> {
-    let line = |row: ChangeRow| {
+fn table(comparison: &BeforeAfterView, show_cluster_name: bool) -> impl IntoView + use<> {
+    let change_row = |row: ChangeRow| {
         let (class, label) = match row.worse {
             Some(true) => ("worse", " worse"),
             Some(false) => ("better", " better"),
@@ -117,9 +117,9 @@ fn table(comparison: &BeforeAfterView, has_multiple: bool) -> impl IntoView + us
     };
     view! {
         <table class="metrics" data-cluster=comparison.name.clone()>
-            {has_multiple.then(|| view! { <caption>{comparison.name.clone()}</caption> })}
+            {show_cluster_name.then(|| view! { <caption>{comparison.name.clone()}</caption> })}
             <thead><tr><td></td><th scope="col">"before"</th><th scope="col">"after"</th><th scope="col">"change"</th></tr></thead>
-            <tbody>{compare(&period_stats(&comparison.before), &period_stats(&comparison.after)).into_iter().map(line).collect_view()}</tbody>
+            <tbody>{compare(&period_summary(&comparison.before), &period_summary(&comparison.after)).into_iter().map(change_row).collect_view()}</tbody>
         </table>
     }
 }

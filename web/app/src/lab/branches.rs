@@ -18,7 +18,10 @@ pub struct ComparedBranch {
 }
 
 #[component]
-pub fn Branches(player: Player, compared_branch: RwSignal<Option<ComparedBranch>>) -> impl IntoView {
+pub fn Branches(
+    player: Player,
+    compared_branch: RwSignal<Option<ComparedBranch>>,
+) -> impl IntoView {
     let list = player.watch_run(Session::branches);
     view! {
         <div class="branches" data-role="branches">
@@ -50,7 +53,9 @@ fn Branch(
     let index = branch.index;
     let name = branch.name.clone();
     let is_compared = Memo::new(move |_| {
-        compared_branch.with(|compared_branch| compared_branch.as_ref().is_some_and(|compared| compared.index == index))
+        compared_branch.with(|compared_branch| {
+            compared_branch.as_ref().is_some_and(|compared| compared.index == index)
+        })
     });
     let text = StoredValue::new(branch.text.clone());
     let compare = move |()| {
@@ -78,12 +83,12 @@ type PendingDiff = StoredValue<Option<TraceDiff>, LocalStorage>;
 fn compare_incrementally(player: Player, pending: PendingDiff, status: RwSignal<TraceDiffStatus>) {
     request_animation_frame(move || {
         let Some(Some(mut comparison)) = pending.try_update_value(Option::take) else { return };
-        let compared = player.read(|session| comparison.step(session, EVENTS_PER_FRAME));
-        if matches!(compared, TraceDiffStatus::InProgress(_)) {
+        let new_status = player.read(|session| comparison.step(session, EVENTS_PER_FRAME));
+        if matches!(new_status, TraceDiffStatus::InProgress(_)) {
             pending.set_value(Some(comparison));
             compare_incrementally(player, pending, status);
         }
-        status.set(compared);
+        status.set(new_status);
     });
 }
 
@@ -101,15 +106,15 @@ fn Divergence(player: Player, text: String) -> impl IntoView {
     view! {
         <div class="branch-difference" data-role="difference">
             {move || match status.get() {
-                TraceDiffStatus::InProgress(same) => EitherOf4::A(view! { <p>{format!("Comparing: {} events match so far.", unit::with_commas(same.into()))}</p> }),
-                TraceDiffStatus::Halted(same) => EitherOf4::B(view! { <p>{format!("{} events match; one run is halted before a long-running statement.", unit::with_commas(same.into()))}</p> }),
+                TraceDiffStatus::InProgress(matching_events) => EitherOf4::A(view! { <p>{format!("Comparing: {} events match so far.", unit::with_commas(matching_events.into()))}</p> }),
+                TraceDiffStatus::Halted(matching_events) => EitherOf4::B(view! { <p>{format!("{} events match; one run is halted before a long-running statement.", unit::with_commas(matching_events.into()))}</p> }),
                 TraceDiffStatus::Identical => EitherOf4::C(view! { <p>"The traces are identical."</p> }),
                 TraceDiffStatus::Diverged(divergence) => EitherOf4::D(view! {
                     <p>{format!("First divergence: event {}.", divergence.seq)}</p>
                     <h4>"Current run"</h4>
-                    <EventList player=player events=Vec::from_iter(divergence.here) />
+                    <EventList player=player events=Vec::from_iter(divergence.ours) />
                     <h4>"Fork"</h4>
-                    <EventList player=player events=Vec::from_iter(divergence.there) />
+                    <EventList player=player events=Vec::from_iter(divergence.theirs) />
                 }),
             }}
         </div>
@@ -119,15 +124,15 @@ fn Divergence(player: Player, text: String) -> impl IntoView {
 /// A branch's stage, synchronized with the main player's clock.
 #[component]
 pub fn BranchStage(player: Player, branch: ComparedBranch) -> impl IntoView {
-    let other = player.open_sibling(&branch.text);
-    Effect::new(move || other.follow(player));
-    other.request_frames();
+    let branch_player = player.open_sibling(&branch.text);
+    Effect::new(move || branch_player.follow(player));
+    branch_player.request_frames();
     let label = format!("Fork: {}", branch.name);
     view! {
         <div class="beside" data-role="beside">
             <p class="beside-name">{branch.name}</p>
-            <Stage player=other label=label />
-            <HaltNotice player=other />
+            <Stage player=branch_player label=label />
+            <HaltNotice player=branch_player />
         </div>
     }
 }

@@ -6,13 +6,15 @@ use std::time::Duration;
 
 use super::metrics::{comparison_profile, expectation_bands};
 use super::variants::VariantRuns;
-use crate::panels::worker_boundary::WorkerBoundary;
 use crate::capitalize;
-use shardlab_layout::answer::describe_knee;
+use crate::panels::worker_boundary::WorkerBoundary;
 use shardlab_layout::chart::{AxisSpec, Plot, PlotSeries};
-use shardlab_layout::places::{PLACEMENT_COMPARISON, VARIATION_CURVE, VNODES_PARAMETER};
+use shardlab_layout::comparison_spec::CurveSpec;
+use shardlab_layout::placement_comparison::{
+    PLACEMENT_COMPARISON, VARIATION_CURVE, VNODES_PARAMETER,
+};
 use shardlab_layout::scaling::{describe, fit};
-use shardlab_layout::yardstick::CurveSpec;
+use shardlab_layout::summary::describe_knee;
 use shardlab_ui::player::{Player, encode_link};
 use shardlab_ui::views::chart::{Chart, Tables};
 use shardlab_ui::views::sort::TableSort;
@@ -27,43 +29,55 @@ const DASHED: usize = 8;
 const X_LOG_SCALE_RATIO: f64 = 8.0;
 const Y_LOG_SCALE_RATIO: f64 = 30.0;
 
-
 fn x_axis_title(parameter: &str) -> &'static str {
-    let known =
+    let titles =
         ["rate", "clients", "nodes", "replicas", VNODES_PARAMETER, "latency", "keys", "seed"];
-    known.into_iter().find(|title| *title == parameter).unwrap_or("value")
+    titles.into_iter().find(|title| *title == parameter).unwrap_or("value")
 }
 
 /// Plots one metric against the parameter, with a line per cluster.
-fn plot(members: &[VariantResult], names: &[String], parameter: &str, curve: CurveSpec) -> Plot {
+fn plot(
+    variants: &[VariantResult],
+    cluster_names: &[String],
+    parameter: &str,
+    curve: CurveSpec,
+) -> Plot {
     let CurveSpec { metric: metric_name, title, unit, scale } = curve;
     let mut sorted: Vec<&VariantResult> =
-        members.iter().filter(|member| member.amount.is_some()).collect();
-    sorted.sort_by(|a, b| a.amount.unwrap_or_default().total_cmp(&b.amount.unwrap_or_default()));
+        variants.iter().filter(|variant| variant.numeric_value.is_some()).collect();
+    sorted.sort_by(|a, b| {
+        a.numeric_value.unwrap_or_default().total_cmp(&b.numeric_value.unwrap_or_default())
+    });
     let line = |(color, name): (usize, &String)| {
-        let point = |member: &&VariantResult| {
-            let value = member.metric(metric_name, name).map(|metric| metric.value * scale);
-            (member.amount.unwrap_or_default(), value)
+        let point = |variant: &&VariantResult| {
+            let value = variant.metric(metric_name, name).map(|metric| metric.value * scale);
+            (variant.numeric_value.unwrap_or_default(), value)
         };
         let name = if name.is_empty() { "measured" } else { name };
         PlotSeries { name: name.to_owned(), color, points: sorted.iter().map(point).collect() }
     };
-    let mut lines: Vec<PlotSeries> = names.iter().enumerate().map(line).collect();
+    let mut lines: Vec<PlotSeries> = cluster_names.iter().enumerate().map(line).collect();
     lines.retain(|line| line.points.iter().any(|point| point.1.is_some()));
-    let x_range =
-        sorted.first().zip(sorted.last()).and_then(|(low, high)| low.amount.zip(high.amount));
+    let x_range = sorted
+        .first()
+        .zip(sorted.last())
+        .and_then(|(low, high)| low.numeric_value.zip(high.numeric_value));
     // The USL models throughput as a function of concurrency.
     let fits_usl = metric_name == "throughput" && matches!(parameter, "clients" | "nodes");
     if let Some((low, high)) = x_range.filter(|_| fits_usl) {
         let fitted = |line: &PlotSeries| {
-            let known: Vec<_> = line.points.iter().filter_map(|(x, y)| Some((*x, (*y)?))).collect();
-            let fitted = fit(&known)?;
-            let at = |step| low + (high - low) * f64::from(step) / f64::from(FIT_SAMPLES);
+            let samples: Vec<_> =
+                line.points.iter().filter_map(|(x, y)| Some((*x, (*y)?))).collect();
+            let fitted = fit(&samples)?;
+            let x_at = |step| low + (high - low) * f64::from(step) / f64::from(FIT_SAMPLES);
             let points = (0..=FIT_SAMPLES)
-                .map(|step| (at(step), Some(fitted.throughput(at(step)))))
+                .map(|step| (x_at(step), Some(fitted.throughput(x_at(step)))))
                 .collect();
-            let name =
-                if names.len() > 1 { format!("{}, USL fit", line.name) } else { "USL fit".to_owned() };
+            let name = if cluster_names.len() > 1 {
+                format!("{}, USL fit", line.name)
+            } else {
+                "USL fit".to_owned()
+            };
             Some(PlotSeries { name, color: line.color + DASHED, points })
         };
         let fitted_lines: Vec<PlotSeries> = lines.iter().filter_map(fitted).collect();
@@ -72,16 +86,20 @@ fn plot(members: &[VariantResult], names: &[String], parameter: &str, curve: Cur
     let varies_vnodes = curve == VARIATION_CURVE && parameter == VNODES_PARAMETER;
     if varies_vnodes {
         // 1/sqrt(n) is a straight line on log-log axes.
-        let known = sorted.iter().filter_map(|member| member.amount).filter(|vnodes| *vnodes > 0.0);
-        let points = known.map(|vnodes| (vnodes, Some(1.0 / vnodes.sqrt()))).collect();
+        let vnode_counts = sorted
+            .iter()
+            .filter_map(|variant| variant.numeric_value)
+            .filter(|vnodes| *vnodes > 0.0);
+        let points = vnode_counts.map(|vnodes| (vnodes, Some(1.0 / vnodes.sqrt()))).collect();
         lines.push(PlotSeries { name: "theory".to_owned(), color: DASHED, points });
     }
     // Throughput keeps a linear axis, so that sublinear scaling is visible as a bend.
-    let log = x_range.is_some_and(|(low, high)| low > 0.0 && (varies_vnodes || high / low >= X_LOG_SCALE_RATIO))
+    let log = x_range
+        .is_some_and(|(low, high)| low > 0.0 && (varies_vnodes || high / low >= X_LOG_SCALE_RATIO))
         && metric_name != "throughput";
-    let known = || lines.iter().flat_map(|line| &line.points).filter_map(|point| point.1);
-    let max = known().fold(0.0, f64::max);
-    let min = known().filter(|value| *value > 0.0).fold(f64::MAX, f64::min);
+    let y_values = || lines.iter().flat_map(|line| &line.points).filter_map(|point| point.1);
+    let max = y_values().fold(0.0, f64::max);
+    let min = y_values().filter(|value| *value > 0.0).fold(f64::MAX, f64::min);
     Plot {
         title: format!("{} by {parameter}", capitalize(title)),
         x_axis: AxisSpec {
@@ -102,14 +120,15 @@ fn has_nonzero(plot: &Plot) -> bool {
 }
 
 /// Describes how the number of virtual nodes affects balance.
-fn vnode_summary(members: &[VariantResult], name: &str) -> Option<String> {
-    let by_amount = |one: &&VariantResult, other: &&VariantResult| {
-        one.amount.partial_cmp(&other.amount).unwrap_or(core::cmp::Ordering::Equal)
+fn vnode_summary(variants: &[VariantResult], name: &str) -> Option<String> {
+    let by_value = |left: &&VariantResult, right: &&VariantResult| {
+        left.numeric_value.partial_cmp(&right.numeric_value).unwrap_or(core::cmp::Ordering::Equal)
     };
-    let known = || members.iter().filter(|it| it.amount.is_some());
-    let (low, high) = (known().min_by(by_amount)?, known().max_by(by_amount)?);
-    let formatted =
-        |member: &VariantResult| Some(member.metric(VARIATION_CURVE.metric, name)?.formatted.clone());
+    let numeric_variants = || variants.iter().filter(|variant| variant.numeric_value.is_some());
+    let (low, high) = (numeric_variants().min_by(by_value)?, numeric_variants().max_by(by_value)?);
+    let formatted = |variant: &VariantResult| {
+        Some(variant.metric(VARIATION_CURVE.metric, name)?.formatted.clone())
+    };
     Some(format!(
         "From {} to {} virtual nodes, the coefficient of variation goes from {} to {}. In \
          theory, quadrupling the virtual nodes halves it.",
@@ -121,14 +140,15 @@ fn vnode_summary(members: &[VariantResult], name: &str) -> Option<String> {
 }
 
 /// Describes how the cluster `name` scales with the parameter.
-fn scaling_summary(members: &[VariantResult], name: &str, parameter: &str) -> Option<String> {
+fn scaling_summary(variants: &[VariantResult], name: &str, parameter: &str) -> Option<String> {
     if parameter == VNODES_PARAMETER {
-        return vnode_summary(members, name);
+        return vnode_summary(variants, name);
     }
     let ("clients" | "nodes") = parameter else { return None };
-    let point =
-        |member: &VariantResult| Some((member.amount?, member.metric("throughput", name)?.value));
-    describe(&members.iter().filter_map(point).collect::<Vec<_>>(), parameter)
+    let point = |variant: &VariantResult| {
+        Some((variant.numeric_value?, variant.metric("throughput", name)?.value))
+    };
+    describe(&variants.iter().filter_map(point).collect::<Vec<_>>(), parameter)
 }
 
 #[component]
@@ -144,7 +164,7 @@ pub fn ParameterSweepResults(player: Player) -> impl IntoView {
             on_cleanup(move || timeout.clear());
         }
     });
-    let names = player.watch_text(|session| {
+    let cluster_names = player.watch_text(|session| {
         session.scenario().active_clusters().map(|spec| spec.name.clone()).collect::<Vec<String>>()
     });
     let curves = Memo::new(move |_| {
@@ -154,74 +174,77 @@ pub fn ParameterSweepResults(player: Player) -> impl IntoView {
             false => comparison_profile(player.labs, session).curves,
         })
     });
-    let plot_at = move |at: usize| {
+    let plot_at = move |index: usize| {
         Memo::new(move |_| {
             let parameter = parameter.get();
-            sweep.members.with(|members| {
-                let curve = curves.get()[at];
-                names.with(|names| Plot {
-                    bands: expectation_bands(player, names, curve.metric, curve.scale),
-                    ..plot(members, names, &parameter, curve)
+            sweep.results.with(|variants| {
+                let curve = curves.get()[index];
+                cluster_names.with(|cluster_names| Plot {
+                    bands: expectation_bands(player, cluster_names, curve.metric, curve.scale),
+                    ..plot(variants, cluster_names, &parameter, curve)
                 })
             })
         })
     };
     let is_numeric = Memo::new(move |_| {
-        sweep.members.with(|all| all.iter().filter(|it| it.amount.is_some()).count() > 1)
+        sweep
+            .results
+            .with(|all| all.iter().filter(|variant| variant.numeric_value.is_some()).count() > 1)
     });
     let summary = Memo::new(move |_| {
-        sweep.members.with(|members| {
-            names.with(|names| {
-                let time = |member: &VariantResult, name: &String| {
-                    Some((member.value.clone(), member.metric("p99", name)?.value * 1e6))
+        sweep.results.with(|variants| {
+            cluster_names.with(|cluster_names| {
+                let p99_micros = |variant: &VariantResult, name: &String| {
+                    Some((variant.value.clone(), variant.metric("p99", name)?.value * 1e6))
                 };
-                let knees = names.iter().filter_map(|name| {
-                    let times: Vec<_> =
-                        members.iter().filter_map(|member| time(member, name)).collect();
+                let summaries = cluster_names.iter().filter_map(|name| {
+                    let latencies: Vec<_> =
+                        variants.iter().filter_map(|variant| p99_micros(variant, name)).collect();
                     let parameter = parameter.get();
-                    let text: Vec<_> = describe_knee(&times, &parameter)
+                    let text: Vec<_> = describe_knee(&latencies, &parameter)
                         .into_iter()
-                        .chain(scaling_summary(members, name, &parameter))
+                        .chain(scaling_summary(variants, name, &parameter))
                         .collect();
                     let text = Some(text.join(" ")).filter(|text| !text.is_empty())?;
-                    Some(if names.len() > 1 { format!("{name}: {text}") } else { text })
+                    Some(if cluster_names.len() > 1 { format!("{name}: {text}") } else { text })
                 });
-                knees.collect::<Vec<_>>().join(" ")
+                summaries.collect::<Vec<_>>().join(" ")
             })
         })
     });
     // Metrics that are zero in every run get no column.
     let columns = Memo::new(move |_| {
-        let (curves, names) = (curves.get(), names.get());
-        let each = curves
+        let (curves, cluster_names) = (curves.get(), cluster_names.get());
+        let all_columns = curves
             .into_iter()
-            .flat_map(|curve| names.iter().map(move |name| (curve, name.clone())));
+            .flat_map(|curve| cluster_names.iter().map(move |name| (curve, name.clone())));
         let has_data = |(curve, name): &(CurveSpec, String)| {
-            let has_nonzero = |member: &VariantResult| {
-                member.metric(curve.metric, name).is_some_and(|metric| metric.value != 0.0)
+            let has_nonzero = |variant: &VariantResult| {
+                variant.metric(curve.metric, name).is_some_and(|metric| metric.value != 0.0)
             };
-            sweep.members.with(|members| members.iter().any(has_nonzero))
+            sweep.results.with(|variants| variants.iter().any(has_nonzero))
         };
-        each.filter(has_data).collect::<Vec<_>>()
+        all_columns.filter(has_data).collect::<Vec<_>>()
     });
     let sort = TableSort::default();
     let rows = Memo::new(move |_| {
-        let (members, columns) = (sweep.members.get(), columns.get());
-        let value = |column: usize, at: usize| {
-            let found =
-                columns.get(column).and_then(|(curve, name)| members[at].metric(curve.metric, name));
+        let (variants, columns) = (sweep.results.get(), columns.get());
+        let value = |column: usize, index: usize| {
+            let found = columns
+                .get(column)
+                .and_then(|(curve, name)| variants[index].metric(curve.metric, name));
             found.map_or(0.0, |metric| metric.value)
         };
-        sort.sorted_indices(members.len(), &value)
+        sort.sorted_indices(variants.len(), &value)
             .into_iter()
-            .map(|at| (at, members[at].clone()))
+            .map(|index| (index, variants[index].clone()))
             .collect::<Vec<_>>()
     });
-    let row = move |member: VariantResult| {
-        let (link, value) = (format!("#{}", encode_link(&member.scenario)), member.value.clone());
+    let row = move |variant: VariantResult| {
+        let (link, value) = (format!("#{}", encode_link(&variant.scenario)), variant.value.clone());
         let cells = move || {
             let formatted = |(curve, name): (CurveSpec, String)| {
-                member
+                variant
                     .metric(curve.metric, &name)
                     .map_or_else(|| "–".to_owned(), |metric| metric.formatted.clone())
             };
@@ -235,13 +258,16 @@ pub fn ParameterSweepResults(player: Player) -> impl IntoView {
         view! { <tr data-value=value.clone()><th scope="row"><a href=link title="Open this run">{value.clone()}</a></th>{cells}</tr> }
     };
     let headers = move || {
-        let has_multiple = names.with(Vec::len) > 1;
-        let head = |(at, (curve, name)): (usize, (CurveSpec, String))| {
-            let head =
-                if has_multiple { format!("{} {name}", curve.title) } else { curve.title.to_owned() };
-            sort.header(at, &head, head.clone().into_any())
+        let has_multiple_clusters = cluster_names.with(Vec::len) > 1;
+        let header = |(index, (curve, name)): (usize, (CurveSpec, String))| {
+            let title = if has_multiple_clusters {
+                format!("{} {name}", curve.title)
+            } else {
+                curve.title.to_owned()
+            };
+            sort.header(index, &title, title.clone().into_any())
         };
-        columns.get().into_iter().enumerate().map(head).collect_view()
+        columns.get().into_iter().enumerate().map(header).collect_view()
     };
     view! {
         <section class="curves" data-role="curves" aria-label="Parameter sweep">
@@ -250,22 +276,22 @@ pub fn ParameterSweepResults(player: Player) -> impl IntoView {
             <Show when=move || sweep.is_pending()>
                 <div class="button-row" role="status">
                     <progress aria-label="Parameter sweep progress" max=move || sweep.total.get().to_string()
-                        prop:value=move || sweep.members.with(Vec::len).to_string()></progress>
+                        prop:value=move || sweep.results.with(Vec::len).to_string()></progress>
                     <button type="button" class="button small" on:click=move |_| sweep.worker.stop()>"Cancel"</button>
                 </div>
             </Show>
             <Show when=move || is_numeric.get()>
-                <div class="charts">{[0, 1, 2].map(|at| {
-                    let plot = plot_at(at);
+                <div class="charts">{[0, 1, 2].map(|index| {
+                    let plot = plot_at(index);
                     view! { <Show when=move || plot.with(has_nonzero)><Chart player=player plot=plot /></Show> }
                 }).into_iter().collect_view()}</div>
             </Show>
-            <Show when=move || !sweep.members.with(Vec::is_empty)>
+            <Show when=move || !sweep.results.with(Vec::is_empty)>
                 <Tables title="Results by parameter value">
                     <div class="compare-scroll" tabindex="0" role="region" aria-label="Results by parameter value">
                         <table class="metrics side-by-side">
                             <thead><tr><th scope="col">{move || parameter.get()}</th>{headers}</tr></thead>
-                            <tbody><For each=move || rows.get() key=|(index, _)| *index children=move |(_, member)| row(member) /></tbody>
+                            <tbody><For each=move || rows.get() key=|(index, _)| *index children=move |(_, variant)| row(variant) /></tbody>
                         </table>
                     </div>
                 </Tables>

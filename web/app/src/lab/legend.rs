@@ -9,16 +9,17 @@ use shardlab_ui::views::glyph::glyph_path;
 #[component]
 pub fn Legend(player: Player) -> impl IntoView {
     // A shape that several labs use lists all of its meanings.
-    let forms = player.watch_text(move |session| {
-        let mut forms: Vec<(MessageClass, Vec<&'static str>)> = Vec::new();
-        for (form, label) in player.labs.used_by(session).flat_map(|lab_ui| lab_ui.legend) {
-            match forms.iter_mut().find(|(known, _)| known == form) {
+    let entries = player.watch_text(move |session| {
+        let mut entries: Vec<(MessageClass, Vec<&'static str>)> = Vec::new();
+        for (message_class, label) in player.labs.used_by(session).flat_map(|lab_ui| lab_ui.legend)
+        {
+            match entries.iter_mut().find(|(existing, _)| existing == message_class) {
                 Some((_, labels)) if labels.contains(label) => {}
                 Some((_, labels)) => labels.push(label),
-                None => forms.push((*form, vec![*label])),
+                None => entries.push((*message_class, vec![*label])),
             }
         }
-        forms
+        entries
     });
     let has_gauges =
         player.watch_snapshot(|snapshot| snapshot.nodes.iter().any(|node| node.queue.is_some()));
@@ -28,12 +29,12 @@ pub fn Legend(player: Player) -> impl IntoView {
         }
     };
     view! {
-        <ul class="legend" hidden=move || forms.with(Vec::is_empty) aria-label="Message types">
-            {move || forms.get().into_iter().map(|(form, label)| {
+        <ul class="legend" hidden=move || entries.with(Vec::is_empty) aria-label="Message types">
+            {move || entries.get().into_iter().map(|(message_class, label)| {
                 view! {
                     <li>
-                        <svg class=format!("flight {}", form.name()) viewBox="-8 -8 16 16" width="14" height="14" aria-hidden="true">
-                            <path class="flight-shape" d=glyph_path(form, 4.5)></path>
+                        <svg class=format!("flight {}", message_class.css_class()) viewBox="-8 -8 16 16" width="14" height="14" aria-hidden="true">
+                            <path class="flight-shape" d=glyph_path(message_class, 4.5)></path>
                         </svg>
                         {label.join(" / ")}
                     </li>

@@ -53,23 +53,23 @@ fn resolve_metric(loads: &[ClusterLoadView], selected: usize) -> (Vec<usize>, us
     let has_data = |index: &usize| cells().any(|cell| (LOAD_METRICS[*index].value)(cell) > 0);
     let available: Vec<usize> = (0..LOAD_METRICS.len()).filter(has_data).collect();
     let first = available.first().copied().unwrap_or(0);
-    let shown = if available.contains(&selected) { selected } else { first };
-    (available, shown)
+    let shown_index = if available.contains(&selected) { selected } else { first };
+    (available, shown_index)
 }
 
 /// Returns the heat map of all clusters and the result of `resolve_metric`.
 fn build_heat_map(session: &Session, selected: usize) -> (HeatMapData, (Vec<usize>, usize)) {
     let loads = session.loads();
-    let (available, shown) = resolve_metric(&loads, selected);
-    let metric = &LOAD_METRICS[shown];
-    let has_multiple = loads.len() > 1;
+    let (available, shown_index) = resolve_metric(&loads, selected);
+    let metric = &LOAD_METRICS[shown_index];
+    let has_multiple_clusters = loads.len() > 1;
     let end = session.end().0 as f64;
     let mut heat =
         HeatMapData { title: metric.title, scale: metric.scale, end, ..HeatMapData::default() };
     for load in &loads {
         heat.bucket_micros = load.bucket_width.0 as f64;
         for (node, cells) in &load.nodes {
-            heat.names.push(if has_multiple {
+            heat.names.push(if has_multiple_clusters {
                 format!("{} {node}", load.name)
             } else {
                 node.clone()
@@ -77,7 +77,7 @@ fn build_heat_map(session: &Session, selected: usize) -> (HeatMapData, (Vec<usiz
             heat.rows.push(cells.iter().map(metric.value).collect());
         }
     }
-    (heat, (available, shown))
+    (heat, (available, shown_index))
 }
 
 /// The heat map and its metric selector. Hidden if there is no data.
@@ -94,11 +94,11 @@ pub fn LoadHeatMap(
         player.read(|session| build_heat_map(session, selected))
     });
     let available = Memo::new(move |_| model.with(|(_, (available, _))| available.clone()));
-    let shown = Memo::new(move |_| model.with(|(_, (_, index))| *index));
+    let shown_index = Memo::new(move |_| model.with(|(_, (_, index))| *index));
     let map = Memo::new(move |_| model.with(|(heat_map, _)| heat_map.clone()));
     let button = move |index: usize| {
         view! {
-            <button type="button" data-load=LOAD_METRICS[index].label aria-pressed=move || (shown.get() == index).to_string() on:click=move |_| selected.set(index)>{LOAD_METRICS[index].label}</button>
+            <button type="button" data-load=LOAD_METRICS[index].label aria-pressed=move || (shown_index.get() == index).to_string() on:click=move |_| selected.set(index)>{LOAD_METRICS[index].label}</button>
         }
     };
     view! {

@@ -4,14 +4,14 @@ use leptos::html;
 use leptos::prelude::*;
 
 use super::seed_variance::{RunSeedsButton, SeedVariance};
-use shardlab_layout::beside::{ComparedMetric, Measurement, Rank, compare_clusters};
 use shardlab_layout::chart::ExpectedBand;
-use shardlab_layout::places::{self, PLACEMENT_COMPARISON};
+use shardlab_layout::comparison::{ComparedMetric, Measurement, Rank, compare_clusters};
+use shardlab_layout::comparison_spec::{ComparisonSpec, READ_COMPARISON, REQUEST_COMPARISON};
+use shardlab_layout::placement_comparison::{self, PLACEMENT_COMPARISON};
 use shardlab_layout::point::format_px;
 use shardlab_layout::series::{ValueScale, area_path, step_path};
 use shardlab_layout::timeline::TimeScale;
 use shardlab_layout::unit;
-use shardlab_layout::yardstick::{ComparisonSpec, READ_COMPARISON, REQUEST_COMPARISON};
 use shardlab_ui::lab::Labs;
 use shardlab_ui::player::Player;
 use shardlab_ui::player::session::{MetricView, SeriesView, Session};
@@ -35,14 +35,14 @@ pub fn points(series: &SeriesView) -> Vec<(u64, f64)> {
 /// Selects the metrics by which the clusters of a run are compared.
 #[must_use]
 pub fn comparison_profile(labs: &'static Labs, session: &Session) -> &'static ComparisonSpec {
-    let busy = session
+    let has_workload = session
         .scenario()
         .active_clusters()
         .any(|spec| spec.kind.capabilities().has_builtin_workload());
     let mut lab_profile = labs.used_by(session).filter_map(|lab_ui| lab_ui.comparison);
-    match lab_profile.find(|profile| busy || profile.applies_without_workload) {
+    match lab_profile.find(|profile| has_workload || profile.applies_without_workload) {
         Some(lab_profile) => lab_profile,
-        None if busy => &REQUEST_COMPARISON,
+        None if has_workload => &REQUEST_COMPARISON,
         None if labs.used_by(session).any(|lab_ui| lab_ui.has_live_metrics) => &READ_COMPARISON,
         None if session.scenario().stores().all(|spec| spec.kind.lab().is_precomputed) => {
             &PLACEMENT_COMPARISON
@@ -83,14 +83,14 @@ pub fn compare_metrics(
     expected: &[String],
 ) -> (Vec<ComparedMetric>, Vec<ComparedMetric>) {
     let metrics = metrics.iter().filter_map(|entry| {
-        let (key, shown, value, means) =
+        let (key, formatted, value, description) =
             (entry.keyword, &*entry.formatted, entry.value, entry.description);
         Some(Measurement {
             name: key,
             column: column(entry, names)?,
-            formatted: shown,
+            formatted: formatted,
             value,
-            description: means,
+            description: description,
         })
     });
     compare_clusters(metrics, names.len(), profile, expected)
@@ -106,32 +106,34 @@ fn column(metric: &MetricView, names: &[String]) -> Option<usize> {
 pub fn Metrics(player: Player, variance: SeedVariance) -> impl IntoView {
     let node = NodeRef::<html::Div>::new();
     let visible = use_visibility(node);
-    let now = Memo::new(move |_| {
+    let current_metrics = Memo::new(move |_| {
         player.track_while_visible(visible);
         player.read(Session::metrics)
     });
     let final_metrics = player.final_metrics();
     // The lab decides whether the default is current or final values.
-    let defaults_to_now = player.watch_text(move |session| {
+    let defaults_to_current = player.watch_text(move |session| {
         player.labs.used_by(session).any(|lab_ui| lab_ui.has_live_metrics)
     });
     let profile = Memo::new(move |_| {
         player.text.track();
         player.read(|session| comparison_profile(player.labs, session))
     });
-    let selected = RwSignal::new(None);
-    let at_now = Memo::new(move |_| selected.get().unwrap_or(defaults_to_now.get()));
+    let prefers_current = RwSignal::new(None);
+    let shows_current =
+        Memo::new(move |_| prefers_current.get().unwrap_or(defaults_to_current.get()));
     let names = player.watch_text(|session| {
         let names: Vec<String> = session.scenario().cluster_names().map(String::from).collect();
         if names.len() > 1 { names } else { Vec::new() }
     });
-    let has_multiple = Memo::new(move |_| names.with(|names| !names.is_empty()));
+    let has_multiple_clusters = Memo::new(move |_| names.with(|names| !names.is_empty()));
     let show_zeros = RwSignal::new(false);
     // Metrics that end at zero in every cluster are hidden by default.
     let is_shown = move |name: &str| {
-        let matches_name = |it: &MetricView| it.name == name || it.keyword == name;
+        let matches_name = |metric: &MetricView| metric.name == name || metric.keyword == name;
         show_zeros.get()
-            || final_metrics.with(|all| all.iter().any(|it| it.value != 0 && matches_name(it)))
+            || final_metrics
+                .with(|all| all.iter().any(|metric| metric.value != 0 && matches_name(metric)))
     };
     let global_metrics = Memo::new(move |_| {
         names.with(|names| {
@@ -140,13 +142,16 @@ pub fn Metrics(player: Player, variance: SeedVariance) -> impl IntoView {
         })
     });
     let grid = Memo::new(move |_| {
-        let shown = if at_now.get() { now } else { final_metrics };
+        let displayed_metrics = if shows_current.get() { current_metrics } else { final_metrics };
         names.with(|names| {
-            let (mut primary, rest) =
-                shown.with(|metrics| compare_metrics(metrics, names, profile.get(), &[]));
+            let (mut primary, rest) = displayed_metrics
+                .with(|metrics| compare_metrics(metrics, names, profile.get(), &[]));
             // Other seeds only provide final values.
-            if at_now.get() && variance.is_seed_dependent.get() {
-                primary.iter_mut().flat_map(|it| &mut it.cells).for_each(|cell| cell.rank = None);
+            if shows_current.get() && variance.is_seed_dependent.get() {
+                primary
+                    .iter_mut()
+                    .flat_map(|metric| &mut metric.cells)
+                    .for_each(|cell| cell.rank = None);
             }
             (variance.retain_significant(primary, names), rest)
         })
@@ -166,19 +171,19 @@ pub fn Metrics(player: Player, variance: SeedVariance) -> impl IntoView {
             |metric: &ComparedMetric| ComparedMetric { cells: Vec::new(), ..metric.clone() };
         grid.with(|(primary, _)| primary.iter().map(column).collect::<Vec<_>>())
     });
-    let sampled = player.watch_text(|session| session.scenario().sampling_notice());
+    let sampling_notice = player.watch_text(|session| session.scenario().sampling_notice());
     view! {
         <div node_ref=node><Tables title="Metrics">
-            {move || sampled.get().map(|text| view! { <p class="quiet">{text}</p> })}
-            <Show when=move || has_multiple.get()>
+            {move || sampling_notice.get().map(|text| view! { <p class="quiet">{text}</p> })}
+            <Show when=move || has_multiple_clusters.get()>
                 <div class="button-row">
                     <Button label="Whole run" class="small" data_role="metrics-whole"
-                        pressed=Memo::new(move |_| !at_now.get()) on_press=move |()| selected.set(Some(false)) />
+                        pressed=Memo::new(move |_| !shows_current.get()) on_press=move |()| prefers_current.set(Some(false)) />
                     <Button label="So far" class="small" data_role="metrics-now"
-                        pressed=at_now on_press=move |()| selected.set(Some(true)) />
+                        pressed=shows_current on_press=move |()| prefers_current.set(Some(true)) />
                 </div>
                 <Show when=move || grid.with(|(primary, _)| !primary.is_empty())>
-                    <Show when=move || !at_now.get()>
+                    <Show when=move || !shows_current.get()>
                         <RunSeedsButton variance=variance role_name="metrics-luck" explanation="Best and worst are marked only where all seeds agree." />
                     </Show>
                     <div class="compare-scroll" tabindex="0" role="region" aria-label="Clusters compared">
@@ -210,7 +215,7 @@ pub fn Metrics(player: Player, variance: SeedVariance) -> impl IntoView {
                     </table>
                 </div>
             </Show>
-            <Show when=move || global_metrics.with(Vec::is_empty) && !has_multiple.get()>
+            <Show when=move || global_metrics.with(Vec::is_empty) && !has_multiple_clusters.get()>
                 <p class="quiet">"No metrics: the scenario has no active cluster."</p>
             </Show>
             <Show when=move || !global_metrics.with(Vec::is_empty)>
@@ -221,19 +226,19 @@ pub fn Metrics(player: Player, variance: SeedVariance) -> impl IntoView {
                     </thead>
                     <tbody>
                         {move || {
-                            let by_now = now.get();
+                            let current_values = current_metrics.get();
                             global_metrics
                                 .get()
                                 .into_iter()
                                 .filter(|metric| is_shown(&metric.name))
                                 .map(|metric| {
-                                    let shown = by_now.iter().find(|entry| entry.name == metric.name);
-                                    let shown = shown.map_or_else(|| "–".to_owned(), |entry| entry.formatted.clone());
-                                    let hook = metric.name.clone();
+                                    let current = current_values.iter().find(|entry| entry.name == metric.name);
+                                    let current = current.map_or_else(|| "–".to_owned(), |entry| entry.formatted.clone());
+                                    let metric_name = metric.name.clone();
                                     view! {
-                                        <tr data-metric=hook>
+                                        <tr data-metric=metric_name>
                                             <th scope="row"><Term term=metric_label(&metric.name) definition=metric.description /></th>
-                                            <td>{shown}</td>
+                                            <td>{current}</td>
                                             <td>{metric.formatted}</td>
                                         </tr>
                                     }
@@ -253,7 +258,7 @@ fn metric_label(key: &str) -> String {
     let term = match key {
         "stale-reads" => Some("stale reads"),
         "lost" => Some("data loss"),
-        _ => places::display_name(key),
+        _ => placement_comparison::display_name(key),
     };
     term.map_or_else(|| key.to_owned(), |term| format!("{term} ({key})"))
 }
@@ -271,14 +276,14 @@ fn cluster_row(name: String, index: usize, primary: &[ComparedMetric]) -> impl I
     let cells = primary.iter().map(|metric| {
         let cell = metric.cells.get(index).cloned().unwrap_or_default();
         // A symbol and a label accompany the color, for accessibility.
-        let (sign, class, label) = match cell.rank {
+        let (symbol, class, label) = match cell.rank {
             Some(Rank::Best) => ("★", "best", " (best)"),
             Some(Rank::Worst) => ("▼", "worst", " (worst)"),
             None => ("", "", ""),
         };
         view! {
             <td class=class data-metric=metric.name.clone()>
-                <span class="rank" aria-hidden="true">{sign}</span>{cell.formatted}<span class="hidden-words">{label}</span>
+                <span class="rank" aria-hidden="true">{symbol}</span>{cell.formatted}<span class="hidden-words">{label}</span>
             </td>
         }
     });
@@ -307,16 +312,20 @@ pub fn series_names(labs: &'static Labs, session: &Session) -> Vec<String> {
 /// first cluster that an expectation names, else the first of all.
 #[must_use]
 pub fn default_series(labs: &'static Labs, session: &Session) -> String {
-    let (all, first) = (available_series(labs, session), session.first_expectation_subject());
+    let (available, expected_cluster) =
+        (available_series(labs, session), session.first_expectation_subject());
     let find_series = |expected: &String| {
-        let cluster_name = |cluster| {
-            all.iter()
+        let series_of = |cluster| {
+            available
+                .iter()
                 .find(|(key, cluster_name)| key == expected && cluster_name.as_deref() == cluster)
         };
-        cluster_name(first).or_else(|| cluster_name(None))
+        series_of(expected_cluster).or_else(|| series_of(None))
     };
     let found = session.scenario().expected_metrics().iter().find_map(find_series);
-    let found = found.or_else(|| all.iter().find(|it| it.1.as_deref() == first)).or(all.first());
+    let found = found
+        .or_else(|| available.iter().find(|it| it.1.as_deref() == expected_cluster))
+        .or(available.first());
     found
         .map(|(key, cluster_name)| MetricView::qualified_name(key, cluster_name.as_deref()))
         .unwrap_or_default()
@@ -326,7 +335,7 @@ pub fn default_series(labs: &'static Labs, session: &Session) -> String {
 fn available_series(labs: &'static Labs, session: &Session) -> Vec<(&'static str, Option<String>)> {
     // Static analyses have no time series.
     let clusters = session.snapshot().clusters;
-    let has_multiple = clusters.len() > 1;
+    let has_multiple_clusters = clusters.len() > 1;
     let mut found: Vec<(&'static str, usize)> = Vec::new();
     for lab_ui in labs.views {
         for cluster in (lab_ui.clusters)(session) {
@@ -342,16 +351,19 @@ fn available_series(labs: &'static Labs, session: &Session) -> Vec<(&'static str
     }
     let mut names = Vec::new();
     for key in keys {
-        let mut indices: Vec<usize> =
-            found.iter().filter(|(known, _)| *known == key).map(|(_, cluster)| *cluster).collect();
+        let mut indices: Vec<usize> = found
+            .iter()
+            .filter(|(existing, _)| *existing == key)
+            .map(|(_, cluster)| *cluster)
+            .collect();
         indices.sort_unstable();
         let name = |cluster: usize| {
-            clusters.get(cluster).filter(|_| has_multiple).map(|it| it.name.clone())
+            clusters.get(cluster).filter(|_| has_multiple_clusters).map(|it| it.name.clone())
         };
         names.extend(indices.into_iter().map(|cluster| (key, name(cluster))));
     }
-    names.retain(|(key, indices)| {
-        session.series(&MetricView::qualified_name(key, indices.as_deref())).is_some()
+    names.retain(|(key, cluster_name)| {
+        session.series(&MetricView::qualified_name(key, cluster_name.as_deref())).is_some()
     });
     names
 }
@@ -366,7 +378,7 @@ pub fn SeriesChart(
     let y_scale = Memo::new(move |_| {
         series.with(|series| {
             let band = series
-                .band
+                .expected_range
                 .iter()
                 .flat_map(|band| [band.0, band.1])
                 .filter(|edge| edge.is_finite());
@@ -374,7 +386,7 @@ pub fn SeriesChart(
         })
     });
     let band = move || {
-        series.with(|series| series.band).map(|(low, high)| {
+        series.with(|series| series.expected_range).map(|(low, high)| {
             let y_scale = y_scale.get();
             let top = if high.is_finite() { y_scale.y(high) } else { 0.0 };
             (top, (y_scale.y(low) - top).max(2.0))
@@ -399,8 +411,8 @@ pub fn SeriesChart(
             <path class="course-line" d=move || series.with(|series| step_path(&points(series), scale.get(), y_scale.get()))></path>
             <text class="course-top" x="4" y="10">{move || {
                 // An empty series has no scale to label.
-                let any = series.with(|series| !series.values.is_empty());
-                if any { unit::format_value(y_scale.get().high, unit()) } else { String::new() }
+                let has_values = series.with(|series| !series.values.is_empty());
+                if has_values { unit::format_value(y_scale.get().high, unit()) } else { String::new() }
             }}</text>
         </svg>
     }

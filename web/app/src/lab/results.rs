@@ -9,13 +9,13 @@ use super::metrics::{compare_metrics, comparison_profile, expectation_bands};
 use super::seed_variance::{RunSeedsButton, SeedRange, SeedVariance, seed_ranges};
 use super::stage::Stage;
 use crate::panels::verdicts::Verdicts;
-use shardlab_layout::answer::{self, RequestStats};
-use shardlab_layout::beside::{ComparedMetric, MetricCell, Rank};
 use shardlab_layout::chart::{AxisSpec, ExpectedBand, Plot, PlotSeries};
-use shardlab_layout::places::movement_plot;
+use shardlab_layout::comparison::{ComparedMetric, MetricCell, Rank};
+use shardlab_layout::comparison_spec::SummaryInput;
+use shardlab_layout::placement_comparison::movement_plot;
 use shardlab_layout::point::format_px;
+use shardlab_layout::summary::{self, RequestStats};
 use shardlab_layout::unit;
-use shardlab_layout::yardstick::SummaryInput;
 use shardlab_ui::player::session::{
     Duration, FaultInterval, LatencyView, MetricView, Outcome, Session,
 };
@@ -44,7 +44,7 @@ fn aggregate_incrementally(player: Player, revision: RwSignal<u64>, busy: Stored
         return;
     }
     let mut done = true;
-    player.change_untracked(|session| done = session.update_time_series(EVENTS_PER_FRAME));
+    player.mutate_untracked(|session| done = session.update_time_series(EVENTS_PER_FRAME));
     busy.set_value(!done);
     revision.update(|count| *count += 1);
     if !done {
@@ -70,8 +70,8 @@ fn response_summaries(
     final_metrics: &[MetricView],
 ) -> Vec<RequestStats> {
     let stale_reads = |name: &str| {
-        let of = final_metrics.iter().find(|one| one.matches("stale-reads", name));
-        (of.map_or(0, |one| one.value) / 1_000_000) as u64
+        let metric = final_metrics.iter().find(|metric| metric.matches("stale-reads", name));
+        (metric.map_or(0, |metric| metric.value) / 1_000_000) as u64
     };
     latencies.iter().map(|stats| response_summary(stats, stale_reads(&stats.name))).collect()
 }
@@ -88,14 +88,15 @@ type OverlayData = RwSignal<Option<OverlayRun>>;
 /// Runs a saved branch or another seed and publishes the result in `overlay`.
 #[component]
 fn Overlay(player: Player, name: String, text: String, overlay: OverlayData) -> impl IntoView {
-    let other = player.open_sibling(&text);
-    let revision = use_aggregation(other);
+    let overlay_player = player.open_sibling(&text);
+    let revision = use_aggregation(overlay_player);
     Effect::new(move || {
         revision.track();
-        let (latencies, final_metrics) = other.read(|it| (it.latencies(), it.final_metrics()));
+        let (latencies, final_metrics) =
+            overlay_player.read(|session| (session.latencies(), session.final_metrics()));
         let mut summary =
-            answer::summarize_requests(&response_summaries(&latencies, &final_metrics));
-        if let Some(halt) = other.halted.get() {
+            summary::summarize_requests(&response_summaries(&latencies, &final_metrics));
+        if let Some(halt) = overlay_player.halted.get() {
             summary += &format!(
                 " These results end at {}, where the run halted before a long-running statement.",
                 unit::timestamp(halt.0)
@@ -106,7 +107,7 @@ fn Overlay(player: Player, name: String, text: String, overlay: OverlayData) -> 
     on_cleanup(move || {
         overlay.try_set(None);
     });
-    other.request_frames();
+    overlay_player.request_frames();
 }
 
 /// Offers the saved branches and the next two seeds as overlays.
@@ -114,16 +115,19 @@ fn Overlay(player: Player, name: String, text: String, overlay: OverlayData) -> 
 fn OverlayPicker(player: Player, overlay: OverlayData) -> impl IntoView {
     let branches = player.watch_run(Session::branches);
     let seeds = player.watch_text(|session| {
-        let seeds = [1, 2].map(|more| session.scenario().seed.wrapping_add(more));
+        let seeds = [1, 2].map(|offset| session.scenario().seed.wrapping_add(offset));
         seeds.map(|seed| (format!("seed {seed}"), session.text_with_seed(seed)))
     });
     // The name and scenario source of the selected overlay.
     let selected = RwSignal::new(None::<(String, String)>);
     Effect::new(move || {
         // An edit invalidates a selected seed overlay.
-        let is_offered = |it: &(String, String)| it.0 == FORK_LABEL || seeds.get().contains(it);
+        let is_offered =
+            |option: &(String, String)| option.0 == FORK_LABEL || seeds.get().contains(option);
         seeds.with(|_| ());
-        if selected.with_untracked(|it| it.as_ref().is_some_and(|it| !is_offered(it))) {
+        if selected
+            .with_untracked(|option| option.as_ref().is_some_and(|option| !is_offered(option)))
+        {
             selected.set(None);
         }
     });
@@ -158,14 +162,21 @@ pub fn Results(player: Player, variance: SeedVariance) -> impl IntoView {
     let latencies = Memo::new(move |_| {
         let mut latencies = current.get();
         overlay.with(|overlay| {
-            let Some(OverlayRun { latencies: others, name: other, .. }) = overlay else { return };
+            let Some(OverlayRun { latencies: overlay_latencies, name: overlay_name, .. }) = overlay
+            else {
+                return;
+            };
             if let [only] = &mut latencies[..] {
                 only.name = "this run".to_owned();
             }
-            let alone = others.len() == 1;
-            latencies.extend(others.iter().map(|it| {
-                let name = if alone { other.clone() } else { format!("{}, {other}", it.name) };
-                LatencyView { name, ..it.clone() }
+            let is_single_cluster = overlay_latencies.len() == 1;
+            latencies.extend(overlay_latencies.iter().map(|stats| {
+                let name = if is_single_cluster {
+                    overlay_name.clone()
+                } else {
+                    format!("{}, {overlay_name}", stats.name)
+                };
+                LatencyView { name, ..stats.clone() }
             }));
         });
         latencies
@@ -174,8 +185,8 @@ pub fn Results(player: Player, variance: SeedVariance) -> impl IntoView {
         revision.track();
         player.read(|session| {
             let end = session.frontier_time().0;
-            let span = |it: &FaultInterval| {
-                (it.from.0 as f64, it.until.map_or(end, |until| until.0) as f64)
+            let span = |interval: &FaultInterval| {
+                (interval.from.0 as f64, interval.until.map_or(end, |until| until.0) as f64)
             };
             session.fault_intervals().iter().map(span).collect::<Vec<_>>()
         })
@@ -190,16 +201,16 @@ pub fn Results(player: Player, variance: SeedVariance) -> impl IntoView {
     let final_metrics = player.final_metrics();
     let expected_metrics = player.watch_text(|session| session.scenario().expected_metrics());
     let primary = Memo::new(move |_| {
-        let of = |metrics: &Vec<MetricView>, names: &Vec<String>| {
+        let primary_metrics = |metrics: &Vec<MetricView>, names: &Vec<String>| {
             expected_metrics.with(|expected_metrics| {
                 compare_metrics(metrics, names, profile.get(), expected_metrics).0
             })
         };
-        final_metrics.with(|metrics| names.with(|names| of(metrics, names)))
+        final_metrics.with(|metrics| names.with(|names| primary_metrics(metrics, names)))
     });
-    let caught = player.watch_run(|session| {
+    let expected_violation = player.watch_run(|session| {
         let mut verdicts = session.verdicts().into_iter();
-        let found = verdicts.find(|verdict| verdict.outcome() == Outcome::Caught)?;
+        let found = verdicts.find(|verdict| verdict.outcome() == Outcome::ExpectedViolation)?;
         Some((found.text, found.reason))
     });
     let all_passed = player.watch_run(|session| {
@@ -207,72 +218,83 @@ pub fn Results(player: Player, variance: SeedVariance) -> impl IntoView {
         !verdicts.is_empty() && verdicts.iter().all(|it| it.outcome() == Outcome::Held)
     });
     let complete = player.watch_run(Session::is_complete);
-    let answer = Memo::new(move |_| {
+    let headline = Memo::new(move |_| {
         let (primary, names, expected_metrics) =
             (&primary.get(), &names.get(), &expected_metrics.get());
         // The scenario's expectations take precedence over the default summary.
-        let expected = answer::summarize_expected(primary, names, expected_metrics);
+        let expected = summary::summarize_expected(primary, names, expected_metrics);
         let (has_expected, has_overlay) = (!expected.is_empty(), overlay.with(Option::is_some));
-        let asked = SummaryInput {
+        let input = SummaryInput {
             primary,
             names,
             expected: expected_metrics,
             has_expectation_summary: has_expected,
             has_overlay,
-            has_expected_violation: caught.get().is_some(),
+            has_expected_violation: expected_violation.get().is_some(),
         };
-        if let Some(current) = (profile.get().summarize)(&asked) {
-            return current;
+        if let Some(summary) = (profile.get().summarize)(&input) {
+            return summary;
         }
         if has_expected && !has_overlay {
-            let claim = caught.get().map(|(claim, _)| format!("Expected violation found: {claim}. "));
-            return claim.unwrap_or_default() + &expected;
+            let expectation = expected_violation
+                .get()
+                .map(|(expectation, _)| format!("Expected violation found: {expectation}. "));
+            return expectation.unwrap_or_default() + &expected;
         }
         // An expected violation is the point of its scenario.
-        if let Some((claim, reason)) = caught.get().filter(|_| overlay.with(Option::is_none)) {
-            return answer::summarize_violation(&claim, &reason);
+        if let Some((expectation, reason)) =
+            expected_violation.get().filter(|_| overlay.with(Option::is_none))
+        {
+            return summary::summarize_violation(&expectation, &reason);
         }
         let responses = current.with(|current| {
             final_metrics.with(|final_metrics| response_summaries(current, final_metrics))
         });
         // With too few responses for latency statistics, use the last caption, provided that all
         // expectations hold.
-        let told = player.lanes.with(|lanes| lanes.captions.last().map(|last| last.text.clone()));
-        let few = responses.iter().map(|one| one.answered + one.failed).sum::<u64>()
-            < answer::MIN_QUANTILE_SAMPLES;
-        if let Some(told) =
-            told.filter(|_| few && all_passed.get() && overlay.with(Option::is_none))
+        let last_caption =
+            player.lanes.with(|lanes| lanes.captions.last().map(|last| last.text.clone()));
+        let has_few_samples =
+            responses.iter().map(|stats| stats.completed + stats.failed).sum::<u64>()
+                < summary::MIN_QUANTILE_SAMPLES;
+        if let Some(caption) = last_caption
+            .filter(|_| has_few_samples && all_passed.get() && overlay.with(Option::is_none))
         {
-            return told;
+            return caption;
         }
         // Clusters look alike before the first fault, so a partial comparison would mislead.
         if !complete.get() && responses.len() > 1 {
             return "Measuring…".to_owned();
         }
-        let summary = answer::summarize_requests(&responses);
+        let summary = summary::summarize_requests(&responses);
         overlay.with(|overlay| match overlay {
-            Some(OverlayRun { summary: other, name, .. }) if !other.is_empty() => match name == FORK_LABEL {
-                true => format!("{summary} In the fork: {other}"),
-                false => format!("{summary} With {name}: {other}"),
-            },
+            Some(OverlayRun { summary: overlay_summary, name, .. })
+                if !overlay_summary.is_empty() =>
+            {
+                match name == FORK_LABEL {
+                    true => format!("{summary} In the fork: {overlay_summary}"),
+                    false => format!("{summary} With {name}: {overlay_summary}"),
+                }
+            }
             _ => summary,
         })
     });
     let quantile = RwSignal::new(P99_INDEX);
-    let has_multiple = Memo::new(move |_| latencies.with(Vec::len) > 1);
-    let expected = move |word: &str, scale: f64| {
-        names.with(|names| expectation_bands(player, names, word, scale))
+    let has_multiple_series = Memo::new(move |_| latencies.with(Vec::len) > 1);
+    let bands_for = move |metric: &str, scale: f64| {
+        names.with(|names| expectation_bands(player, names, metric, scale))
     };
     let latency = Memo::new(move |_| {
-        let bands = expected(
-            &QUANTILES[if has_multiple.get() { quantile.get() } else { P99_INDEX }].replace('.', ""),
+        let bands = bands_for(
+            &QUANTILES[if has_multiple_series.get() { quantile.get() } else { P99_INDEX }]
+                .replace('.', ""),
             1e6,
         );
         latencies
             .with(|latencies| latency_plot(latencies, quantile.get(), fault_intervals.get(), bands))
     });
     let rate = Memo::new(move |_| {
-        let bands = expected("throughput", 1.0);
+        let bands = bands_for("throughput", 1.0);
         let plot = latencies.with(|latencies| {
             rate_plot(latencies, fault_intervals.get(), |it| &it.completed, "Responses per second")
         });
@@ -283,32 +305,35 @@ pub fn Results(player: Player, variance: SeedVariance) -> impl IntoView {
             rate_plot(latencies, fault_intervals.get(), |it| &it.failed, "Failures per second")
         })
     });
-    let failed = Memo::new(move |_| {
+    let has_failures = Memo::new(move |_| {
         latencies
             .with(|latencies| latencies.iter().any(|it| it.failed.iter().any(|count| *count > 0)))
     });
     let latency_cdf = Memo::new(move |_| latencies.with(|latencies| latency_cdf(latencies)));
-    let asked = Memo::new(move |_| !latencies.with(Vec::is_empty));
+    let has_requests = Memo::new(move |_| !latencies.with(Vec::is_empty));
     // A handful of responses is not worth charting.
-    let charted = Memo::new(move |_| {
+    let has_enough_samples = Memo::new(move |_| {
         let count = |stats: &LatencyView| stats.cdf.last().map_or(0, |step| step.1);
         latencies.with(|latencies| {
-            latencies.iter().any(|stats| count(stats) >= answer::MIN_QUANTILE_SAMPLES)
+            latencies.iter().any(|stats| count(stats) >= summary::MIN_QUANTILE_SAMPLES)
         })
     });
-    let moved = Memo::new(move |_| {
+    let movement = Memo::new(move |_| {
         primary.with(|primary| names.with(|names| movement_plot(primary, names)))
     });
     // Label partial results as such.
-    let so_far = player.watch_run(|session| {
-        let [known, end] =
+    let partial_notice = player.watch_run(|session| {
+        let [simulated, end] =
             [session.frontier_time().0, session.end().0].map(|at| unit::time(at as f64));
-        (!session.is_complete()).then(|| format!("Partial results from the first {known} of {end}."))
+        (!session.is_complete())
+            .then(|| format!("Partial results from the first {simulated} of {end}."))
     });
     // The last caption explains an expected violation.
     let conclusion = Memo::new(move |_| {
         let last = player.lanes.with(|lanes| lanes.captions.last().map(|last| last.text.clone()));
-        last.filter(|_| complete.get() && caught.with(Option::is_some) && names.with(Vec::len) == 1)
+        last.filter(|_| {
+            complete.get() && expected_violation.with(Option::is_some) && names.with(Vec::len) == 1
+        })
     });
     let has_machines = player
         .watch_text(|session| session.scenario().stores().any(|spec| spec.kind.lab().has_machines));
@@ -316,74 +341,74 @@ pub fn Results(player: Player, variance: SeedVariance) -> impl IntoView {
     let has_no_sheets = player.watch_text(move |session| {
         player.labs.used_by(session).all(|lab_ui| lab_ui.sheet.is_none())
     });
-    let sampled = player.watch_text(|session| session.scenario().sampling_notice());
-    let varies = player.watch_text(|session| session.scenario().vary.is_some());
+    let sampling_notice = player.watch_text(|session| session.scenario().sampling_notice());
+    let is_parameter_sweep = player.watch_text(|session| session.scenario().vary.is_some());
     let lab_indices = player.watch_text(move |session| {
         let has_clusters =
             |index: &usize| !(player.labs.views[*index].clusters)(session).is_empty();
         (0..player.labs.views.len()).filter(has_clusters).collect::<Vec<_>>()
     });
-    let few = Memo::new(move |_| {
+    let shows_thumbnail = Memo::new(move |_| {
         names.with(Vec::len) <= MAX_THUMBNAIL_CLUSTERS
             && has_machines.get()
             && has_no_sheets.get()
-            && !varies.get()
+            && !is_parameter_sweep.get()
     });
-    let compared =
+    let is_comparison =
         Memo::new(move |_| names.with(|names| names.len() > 1) && !primary.with(Vec::is_empty));
     // Bars of expected metrics precede the latency charts, unless those metrics are latencies.
     let bars_first = Memo::new(move |_| {
         let first = primary.with(|primary| primary.first().map(|compared| compared.name.clone()));
-        compared.get()
-            && first.is_some_and(|word| {
-                expected_metrics.with(|expected_metrics| expected_metrics.contains(&word))
-                    && !word.contains("p50")
-                    && !word.contains("p99")
+        is_comparison.get()
+            && first.is_some_and(|metric| {
+                expected_metrics.with(|expected_metrics| expected_metrics.contains(&metric))
+                    && !metric.contains("p50")
+                    && !metric.contains("p99")
             })
     });
     view! {
         <div class="results" data-role="results" tabindex="-1">
             <div class="results-head">
-                <Show when=move || !varies.get() fallback=move || view! { <ParameterSweepResults player=player /> }>
+                <Show when=move || !is_parameter_sweep.get() fallback=move || view! { <ParameterSweepResults player=player /> }>
                     <p class="answer" data-role="answer">
-                        {move || answer.get()}
+                        {move || headline.get()}
                         {move || conclusion.get().map(|text| view! { <small class="quiet">{text}</small> })}
-                        {move || so_far.get().map(|text| view! { <small class="quiet">{text}</small> })}
+                        {move || partial_notice.get().map(|text| view! { <small class="quiet">{text}</small> })}
                     </p>
                 </Show>
-                <Show when=move || few.get()>
-                    <div class="results-stage"><Stage player=player small=true label="Cluster thumbnail" /></div>
+                <Show when=move || shows_thumbnail.get()>
+                    <div class="results-stage"><Stage player=player thumbnail=true label="Cluster thumbnail" /></div>
                 </Show>
             </div>
-            {move || sampled.get().map(|text| view! { <p class="quiet" data-role="sampled">{text}</p> })}
-            <Show when=move || !asked.get() && has_machines.get() && !varies.get()>
+            {move || sampling_notice.get().map(|text| view! { <p class="quiet" data-role="sampled">{text}</p> })}
+            <Show when=move || !has_requests.get() && has_machines.get() && !is_parameter_sweep.get()>
                 <p class="quiet" data-role="results-empty">"No client requests yet. Add a “traffic” statement to generate load."</p>
             </Show>
-            <Show when=move || charted.get() || overlay.with(Option::is_some)><OverlayPicker player=player overlay=overlay /></Show>
-            <Show when=move || !compared.get()><Verdicts player=player /></Show>
-            <Show when=move || charted.get() && !bars_first.get()><Latencies player=player latency=latency cdf=latency_cdf quantile=quantile has_multiple_series=has_multiple /></Show>
-            <Show when=move || compared.get()>
+            <Show when=move || has_enough_samples.get() || overlay.with(Option::is_some)><OverlayPicker player=player overlay=overlay /></Show>
+            <Show when=move || !is_comparison.get()><Verdicts player=player /></Show>
+            <Show when=move || has_enough_samples.get() && !bars_first.get()><Latencies player=player latency=latency cdf=latency_cdf quantile=quantile has_multiple_series=has_multiple_series /></Show>
+            <Show when=move || is_comparison.get()>
                 <RunSeedsButton variance=variance role_name="luck" explanation="Whiskers span the minimum to \
                  the maximum across seeds; the middle number is the median. The best is marked \
                  only if its range overlaps no other." />
                 <Tables title="Cluster comparison (dashed line: mean)">
-                    <div class="bars" data-role="bars">{move || variance.seeds.members.with(|members| {
+                    <div class="bars" data-role="bars">{move || variance.seeds.results.with(|members| {
                         let metrics = names.with(|names| variance.retain_significant(primary.get(), names));
-                        let told = metrics.iter().filter(|compared| compared.cells.iter().any(|cell| cell.value != 0));
-                        told.map(|compared| names.with(|names| bars(compared, names, members))).collect_view()
+                        let nonzero_metrics = metrics.iter().filter(|compared| compared.cells.iter().any(|cell| cell.value != 0));
+                        nonzero_metrics.map(|compared| names.with(|names| bars(compared, names, members))).collect_view()
                     })}</div>
                 </Tables>
             </Show>
-            <Show when=move || charted.get() && bars_first.get()><Latencies player=player latency=latency cdf=latency_cdf quantile=quantile has_multiple_series=has_multiple /></Show>
+            <Show when=move || has_enough_samples.get() && bars_first.get()><Latencies player=player latency=latency cdf=latency_cdf quantile=quantile has_multiple_series=has_multiple_series /></Show>
             <div class="charts">
-                <Show when=move || moved.with(Option::is_some)>
-                    <Chart player=player plot=Memo::new(move |_| moved.get().unwrap_or_default()) />
+                <Show when=move || movement.with(Option::is_some)>
+                    <Chart player=player plot=Memo::new(move |_| movement.get().unwrap_or_default()) />
                 </Show>
                 <For each=move || lab_indices.get() key=|index| *index children=move |index| untrack(|| (player.labs.views[index].charts)(player)) />
-                <Show when=move || charted.get()><Chart player=player plot=rate time_axis=true /></Show>
-                <Show when=move || failed.get()><Chart player=player plot=failures time_axis=true /></Show>
+                <Show when=move || has_enough_samples.get()><Chart player=player plot=rate time_axis=true /></Show>
+                <Show when=move || has_failures.get()><Chart player=player plot=failures time_axis=true /></Show>
                 <LoadHeatMap player=player revision=revision />
-                <Show when=move || charted.get()><BeforeAfter player=player revision=revision /></Show>
+                <Show when=move || has_enough_samples.get()><BeforeAfter player=player revision=revision /></Show>
             </div>
         </div>
     }
@@ -401,8 +426,8 @@ fn Latencies(
     view! {
         <Show when=move || has_multiple_series.get()>
             <div class="switch quantiles" role="group" aria-label="Latency quantile">
-                {QUANTILES.iter().enumerate().map(|(index, word)| view! {
-                    <button type="button" data-quantile=*word aria-pressed=move || (quantile.get() == index).to_string() on:click=move |_| quantile.set(index)>{*word}</button>
+                {QUANTILES.iter().enumerate().map(|(index, label)| view! {
+                    <button type="button" data-quantile=*label aria-pressed=move || (quantile.get() == index).to_string() on:click=move |_| quantile.set(index)>{*label}</button>
                 }).collect_view()}
             </div>
         </Show>
@@ -415,15 +440,15 @@ fn Latencies(
 
 /// The latency at a quantile, in microseconds.
 fn latency_quantile(stats: &LatencyView, per_mille: u64) -> f64 {
-    let all = stats.cdf.last().map_or(0, |step| step.1);
-    let step = stats.cdf.iter().find(|step| step.1 * 1_000 >= all * per_mille);
+    let total = stats.cdf.last().map_or(0, |step| step.1);
+    let step = stats.cdf.iter().find(|step| step.1 * 1_000 >= total * per_mille);
     step.map_or(0.0, |step| step.0.0 as f64)
 }
 
 fn response_summary(stats: &LatencyView, stale_reads: u64) -> RequestStats {
     RequestStats {
         name: stats.name.clone(),
-        answered: stats.cdf.last().map_or(0, |step| step.1),
+        completed: stats.cdf.last().map_or(0, |step| step.1),
         failed: stats.failed.iter().map(|count| u64::from(*count)).sum::<u64>() + stats.overdue,
         stale_reads,
         p50: latency_quantile(stats, 500),
@@ -445,7 +470,7 @@ fn latency_plot(
     bands: Vec<ExpectedBand>,
 ) -> Plot {
     let line = |name: &str, color: usize, stats: &LatencyView, quantile: usize| {
-        let of = |(index, times): (usize, &Option<[Duration; 3]>)| {
+        let point = |(index, times): (usize, &Option<[Duration; 3]>)| {
             (
                 bucket_midpoint(stats.bucket_width, index),
                 times.map(|times| times[quantile].0 as f64),
@@ -454,24 +479,27 @@ fn latency_plot(
         PlotSeries {
             name: name.to_owned(),
             color,
-            points: stats.percentiles.iter().enumerate().map(of).collect(),
+            points: stats.percentiles.iter().enumerate().map(point).collect(),
         }
     };
     let (title, lines): (String, Vec<PlotSeries>) = match latencies {
-        [one] => {
+        [cluster] => {
             // Highest quantile first, to match the order of the lines.
             let all = QUANTILES.iter().enumerate().rev();
-            ("Latency".to_owned(), all.map(|(index, name)| line(name, index, one, index)).collect())
+            (
+                "Latency".to_owned(),
+                all.map(|(index, name)| line(name, index, cluster, index)).collect(),
+            )
         }
-        many => {
-            let all = many.iter().enumerate();
+        clusters => {
+            let all = clusters.iter().enumerate();
             let lines =
                 all.map(|(index, stats)| line(&stats.name, index, stats, quantile)).collect();
             (format!("Latency, {}", QUANTILES[quantile]), lines)
         }
     };
-    let known = || lines.iter().flat_map(|line| &line.points).filter_map(|point| point.1);
-    let (min, max) = known().fold((f64::MAX, 0.0_f64), |(min, max), y| (min.min(y), max.max(y)));
+    let values = || lines.iter().flat_map(|line| &line.points).filter_map(|point| point.1);
+    let (min, max) = values().fold((f64::MAX, 0.0_f64), |(min, max), y| (min.min(y), max.max(y)));
     let y_axis = AxisSpec { title: "latency", unit: "us", log: max > min * LOG_SCALE_RATIO };
     Plot { title, x_axis: TIME_AXIS, y_axis, lines, shaded_ranges: fault_intervals, bands }
 }
@@ -480,12 +508,12 @@ fn latency_plot(
 fn rate_plot(
     latencies: &[LatencyView],
     fault_intervals: Vec<(f64, f64)>,
-    of: fn(&LatencyView) -> &Vec<u32>,
+    counts_of: fn(&LatencyView) -> &Vec<u32>,
     title: &str,
 ) -> Plot {
     let line = |(color, stats): (usize, &LatencyView)| {
         let rate = |count: &u32| Some(f64::from(*count) * 1e6 / stats.bucket_width.0.max(1) as f64);
-        let points = of(stats).iter().enumerate();
+        let points = counts_of(stats).iter().enumerate();
         let points = points
             .map(|(index, count)| (bucket_midpoint(stats.bucket_width, index), rate(count)))
             .collect();
@@ -505,9 +533,11 @@ fn rate_plot(
 
 fn latency_cdf(latencies: &[LatencyView]) -> Plot {
     let line = |(color, stats): (usize, &LatencyView)| {
-        let all = stats.cdf.last().map_or(1, |step| step.1) as f64;
-        let points =
-            stats.cdf.iter().map(|(time, count)| (time.0.max(1) as f64, Some(*count as f64 / all)));
+        let total = stats.cdf.last().map_or(1, |step| step.1) as f64;
+        let points = stats
+            .cdf
+            .iter()
+            .map(|(time, count)| (time.0.max(1) as f64, Some(*count as f64 / total)));
         PlotSeries { name: stats.name.clone(), color, points: points.collect() }
     };
     Plot {
@@ -522,51 +552,51 @@ fn latency_cdf(latencies: &[LatencyView]) -> Plot {
 
 /// A bar per cluster for one metric, with whiskers for its range across seeds.
 fn bars(
-    compared: &ComparedMetric,
+    metric_row: &ComparedMetric,
     names: &[String],
     seeds: &[VariantResult],
 ) -> impl IntoView + use<> {
-    let ranges = seed_ranges(compared, names, seeds);
+    let ranges = seed_ranges(metric_row, names, seeds);
     let max_over_seeds = ranges.iter().flatten().map(|[_, _, (max, _)]| *max).fold(0.0, f64::max);
-    let max = compared
+    let max = metric_row
         .cells
         .iter()
-        .map(MetricCell::number)
+        .map(MetricCell::in_base_units)
         .fold(max_over_seeds, f64::max)
         .max(f64::MIN_POSITIVE);
-    let mean =
-        compared.cells.iter().map(MetricCell::number).sum::<f64>() / names.len().max(1) as f64;
+    let mean = metric_row.cells.iter().map(MetricCell::in_base_units).sum::<f64>()
+        / names.len().max(1) as f64;
     let bar = |((name, cell), span): ((&String, &MetricCell), &Option<SeedRange<'_>>)| {
-        let marked = cell.rank == Some(Rank::Best);
-        let (class, sign, label) =
-            if marked { ("bar best", "★", " (best)") } else { ("bar", "", "") };
+        let is_best = cell.rank == Some(Rank::Best);
+        let (class, symbol, label) =
+            if is_best { ("bar best", "★", " (best)") } else { ("bar", "", "") };
         let percent = |value: f64| format!("{}%", format_px(value / max * 100.0));
         let whisker = span.as_ref().map(|[low, _, high]| {
             let (left, width) = (percent(low.0), percent(high.0 - low.0));
             view! { <span class="bar-span" style:left=left style:width=width></span> }
         });
         let range_links = span.as_ref().map(|range| {
-            let end = |(index, (_, seed)): (usize, &(f64, &VariantResult))| {
-                let shown = seed.metric(&compared.name, name).map(|metric| metric.formatted.clone());
+            let seed_link = |(index, (_, seed)): (usize, &(f64, &VariantResult))| {
+                let formatted = seed.metric(&metric_row.name, name).map(|metric| metric.formatted.clone());
                 let title = format!("{}: open seed {}", ["Minimum", "Median", "Maximum"][index], seed.value);
-                view! { <a href=format!("#{}", encode_link(&seed.scenario)) title=title>{shown}</a>{(index < 2).then_some(" – ")} }
+                view! { <a href=format!("#{}", encode_link(&seed.scenario)) title=title>{formatted}</a>{(index < 2).then_some(" – ")} }
             };
-            let range_links = range.iter().enumerate().map(end).collect_view();
+            let range_links = range.iter().enumerate().map(seed_link).collect_view();
             view! { <td class="bar-ends">{range_links}</td> }
         });
         view! {
-            <tr class=class data-cluster=name.clone() data-value=cell.number().to_string()>
+            <tr class=class data-cluster=name.clone() data-value=cell.in_base_units().to_string()>
                 <th scope="row">{name.clone()}</th>
-                <td class="bar-room"><span class="bar-fill" style:width=percent(cell.number())></span><span class="bar-mean" style:left=percent(mean)></span>{whisker}</td>
-                <td><span class="rank" aria-hidden="true">{sign}</span>{cell.formatted.clone()}<span class="hidden-words">{label}</span></td>
+                <td class="bar-room"><span class="bar-fill" style:width=percent(cell.in_base_units())></span><span class="bar-mean" style:left=percent(mean)></span>{whisker}</td>
+                <td><span class="rank" aria-hidden="true">{symbol}</span>{cell.formatted.clone()}<span class="hidden-words">{label}</span></td>
                 {range_links}
             </tr>
         }
     };
-    let rows = names.iter().zip(&compared.cells).zip(&ranges).map(bar).collect_view();
+    let rows = names.iter().zip(&metric_row.cells).zip(&ranges).map(bar).collect_view();
     view! {
-        <table class="bar-table" data-metric=compared.name.clone()>
-            <caption><Term term=compared.title() definition=compared.description /></caption>
+        <table class="bar-table" data-metric=metric_row.name.clone()>
+            <caption><Term term=metric_row.title() definition=metric_row.description /></caption>
             <tbody>{rows}</tbody>
         </table>
     }

@@ -4,7 +4,7 @@ use leptos::prelude::*;
 
 use super::variants::VariantRuns;
 use crate::panels::worker_boundary::WorkerBoundary;
-use shardlab_layout::beside::{ComparedMetric, retain_robust_ranks};
+use shardlab_layout::comparison::{ComparedMetric, retain_robust_ranks};
 use shardlab_ui::player::Player;
 use shardlab_ui::widgets::button::Button;
 use shardlab_worker::parameter_sweep::{VariantResult, Variants};
@@ -47,15 +47,18 @@ impl SeedVariance {
     pub fn retain_significant(
         self,
         mut metrics: Vec<ComparedMetric>,
-        names: &[String],
+        cluster_names: &[String],
     ) -> Vec<ComparedMetric> {
-        for compared in metrics.iter_mut().filter(|_| self.is_seed_dependent.get()) {
-            let ranges: Vec<_> = self.seeds.members.with(|seeds| {
-                let all = if seeds.len() < SEED_COUNT as usize { &[] } else { &seeds[..] };
+        for metric in metrics.iter_mut().filter(|_| self.is_seed_dependent.get()) {
+            let ranges: Vec<_> = self.seeds.results.with(|seeds| {
+                let runs = if seeds.len() < SEED_COUNT as usize { &[] } else { &seeds[..] };
                 let bounds = |range: SeedRange<'_>| (range[0].0, range[2].0);
-                seed_ranges(compared, names, all).into_iter().map(|it| it.map(bounds)).collect()
+                seed_ranges(metric, cluster_names, runs)
+                    .into_iter()
+                    .map(|it| it.map(bounds))
+                    .collect()
             });
-            retain_robust_ranks(&mut compared.cells, &ranges);
+            retain_robust_ranks(&mut metric.cells, &ranges);
         }
         metrics
     }
@@ -64,18 +67,18 @@ impl SeedVariance {
 /// The range of a metric across seeds, for each cluster.
 #[must_use]
 pub fn seed_ranges<'m>(
-    compared: &ComparedMetric,
-    names: &[String],
+    metric: &ComparedMetric,
+    cluster_names: &[String],
     seeds: &'m [VariantResult],
 ) -> Vec<Option<SeedRange<'m>>> {
     let range_of = |name: &String| {
         let values =
-            seeds.iter().filter_map(|seed| Some((seed.metric(&compared.name, name)?.value, seed)));
+            seeds.iter().filter_map(|seed| Some((seed.metric(&metric.name, name)?.value, seed)));
         let mut values: Vec<(f64, &VariantResult)> = values.collect();
         values.sort_by(|a, b| a.0.total_cmp(&b.0));
         Some([*values.first()?, values[values.len() / 2], *values.last()?])
     };
-    names.iter().map(range_of).collect()
+    cluster_names.iter().map(range_of).collect()
 }
 
 /// Hidden if the results do not depend on the seed.
@@ -91,13 +94,13 @@ pub fn RunSeedsButton(
     let start = move |()| seeds.start(variance.player, Variants::Seeds(SEED_COUNT));
     let label = Memo::new(move |_| match seeds.total.get() {
         0 => format!("Check variance with {SEED_COUNT} seeds"),
-        total => format!("{} of {total} seeds", seeds.members.with(Vec::len)),
+        total => format!("{} of {total} seeds", seeds.results.with(Vec::len)),
     });
     view! {
         <Show when=move || variance.is_seed_dependent.get()>
             <div class="button-row luck">
                 <Button label=label class="small" data_role=role_name disabled=Memo::new(move |_| seeds.is_pending()) on_press=start />
-                <Show when=move || !seeds.members.with(Vec::is_empty)><span class="quiet">{explanation}</span></Show>
+                <Show when=move || !seeds.results.with(Vec::is_empty)><span class="quiet">{explanation}</span></Show>
             </div>
             <WorkerBoundary worker=seeds.worker />
         </Show>

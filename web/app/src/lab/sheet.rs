@@ -11,7 +11,7 @@ use shardlab_ui::views::chart::Tables;
 pub fn Sheets(
     player: Player,
     /// Shows only the heading and the diagram.
-    small: bool,
+    thumbnail: bool,
 ) -> impl IntoView {
     let clusters = player.watch(move |session| {
         let sheets = player
@@ -22,8 +22,8 @@ pub fn Sheets(
             .enumerate()
             .filter(|(_, lab_ui)| lab_ui.sheet.is_some());
         sheets
-            .flat_map(|(at, lab_ui)| {
-                (lab_ui.clusters)(session).into_iter().map(move |cluster| (at, cluster))
+            .flat_map(|(lab_index, lab_ui)| {
+                (lab_ui.clusters)(session).into_iter().map(move |cluster| (lab_index, cluster))
             })
             .collect::<Vec<_>>()
     });
@@ -31,37 +31,41 @@ pub fn Sheets(
     // A sheet's controls depend on its position among the others, so its key includes them all.
     let key = move |sheet: &(usize, usize)| (*sheet, clusters.get_untracked());
     let sheet = move |(lab, cluster): (usize, usize)| {
-        player.labs.views[lab].sheet.map(|sheet| untrack(|| sheet(player, cluster, small)))
+        player.labs.views[lab].sheet.map(|sheet| untrack(|| sheet(player, cluster, thumbnail)))
     };
     view! {
         <Show when=move || !clusters.with(Vec::is_empty) || !tables.with(Vec::is_empty)>
-            <div class="sheets" class:small=small tabindex=(!small).then_some("0") role="group" aria-label="Sheets">
+            <div class="sheets" class:small=thumbnail tabindex=(!thumbnail).then_some("0") role="group" aria-label="Sheets">
                 <For each=move || clusters.get() key=key children=sheet />
-                {move || tables.get().into_iter().map(|layout| table(layout, small)).collect_view()}
+                {move || tables.get().into_iter().map(|layout| table(layout, thumbnail)).collect_view()}
             </div>
         </Show>
     }
 }
 
 /// A table's column groups, and the bytes each query reads before and after partitioning.
-fn table(layout: ColumnLayoutView, small: bool) -> impl IntoView {
+fn table(layout: ColumnLayoutView, thumbnail: bool) -> impl IntoView {
     let key = layout.columns.first().map(|(name, _)| name.clone()).unwrap_or_default();
     let group = move |group: &ColumnGroupView| {
         let names = [std::slice::from_ref(&key), &group.columns].concat().join(" ");
-        let rows = match (group.rows_in_page, group.pages_in_row) {
+        let rows = match (group.rows_per_page, group.pages_per_row) {
             (0, pages) => format!("{pages} pages per row"),
             (rows, _) => format!("{rows} rows per page"),
         };
         let pages = unit::with_commas(group.pages);
         view! { <li><code>{names}</code><span>{format!("{rows}, {pages} pages")}</span></li> }
     };
-    let summary = format!("{} before partitioning, {} after", bytes(layout.read.0), bytes(layout.read.1));
+    let summary = format!(
+        "{} before partitioning, {} after",
+        bytes(layout.bytes_read.0),
+        bytes(layout.bytes_read.1)
+    );
     view! {
         <section class="sheet" data-sheet="columns">
             <h3>{layout.name}</h3>
             <p class="quiet">{format!("A query reads {summary}.")}</p>
             <ul class="columns">{layout.groups.iter().skip(1).map(group).collect_view()}</ul>
-            {(!small)
+            {(!thumbnail)
                 .then(|| view! {
                     <Tables title="Bytes read"><table class="metrics">
                         <thead><tr><th scope="col">"Query"</th><th scope="col">"Before"</th><th scope="col">"After"</th></tr></thead>
@@ -73,11 +77,11 @@ fn table(layout: ColumnLayoutView, small: bool) -> impl IntoView {
 }
 
 fn query(query: &QueryCostView) -> impl IntoView + use<> {
-    let all = if query.scan { " of all rows" } else { "" };
+    let scan_suffix = if query.is_full_scan { " of all rows" } else { "" };
     let share = unit::percent(f64::from(query.share) / 1e6);
-    let label = format!("{share} {}{all}", query.columns.join(" "));
+    let label = format!("{share} {}{scan_suffix}", query.columns.join(" "));
     view! {
-        <tr><th scope="row">{label}</th><td>{bytes(query.read.0)}</td><td>{bytes(query.read.1)}</td></tr>
+        <tr><th scope="row">{label}</th><td>{bytes(query.bytes_read.0)}</td><td>{bytes(query.bytes_read.1)}</td></tr>
     }
 }
 

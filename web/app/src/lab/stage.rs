@@ -15,20 +15,20 @@ pub fn Stage(
     player: Player,
     /// A non-interactive thumbnail without titles or node labels.
     #[prop(optional)]
-    small: bool,
+    thumbnail: bool,
     /// Accessible name.
     #[prop(into, default = "Stage".to_owned())]
     label: String,
 ) -> impl IntoView {
     let node = NodeRef::<html::Div>::new();
     let size = use_element_size(node);
-    let count = player.watch_snapshot(|snapshot| snapshot.clusters.len());
+    let cluster_count = player.watch_snapshot(|snapshot| snapshot.clusters.len());
     // Height reserved under the drawings for a lab's own controls.
     let footer_height = Memo::new(move |_| {
         player.text.track();
         let (width, _) = size.get();
         player.read(|session| {
-            let lab_uis = player.labs.used_by(session).filter(|_| !small);
+            let lab_uis = player.labs.used_by(session).filter(|_| !thumbnail);
             lab_uis.map(|lab_ui| (lab_ui.footer_height)(width)).fold(0.0, f64::max)
         })
     });
@@ -37,19 +37,23 @@ pub fn Stage(
         if width < 40.0 || height < 40.0 + footer_height {
             Vec::new()
         } else {
-            split_grid(width, height - footer_height, count.get())
+            split_grid(width, height - footer_height, cluster_count.get())
         }
     });
-    let shown = Memo::new(move |_| frames.with(Vec::len));
+    let frame_count = Memo::new(move |_| frames.with(Vec::len));
     let stage_context = |lab_ui: &'static LabUi| {
         let lab_clusters = player.watch_text(lab_ui.clusters);
         let clusters = Memo::new(move |_| {
-            let shown = shown.get();
+            let frame_count = frame_count.get();
             lab_clusters.with(|lab_clusters| {
-                lab_clusters.iter().copied().filter(|cluster| *cluster < shown).collect::<Vec<_>>()
+                lab_clusters
+                    .iter()
+                    .copied()
+                    .filter(|cluster| *cluster < frame_count)
+                    .collect::<Vec<_>>()
             })
         });
-        StageContext { player, small, clusters, frames }
+        StageContext { player, thumbnail, clusters, frames }
     };
     let layers: Vec<_> = player
         .labs
@@ -58,18 +62,18 @@ pub fn Stage(
         .copied()
         .map(|lab_ui| (lab_ui.stage)(stage_context(lab_ui)))
         .collect();
-    let (mut under, mut drawing, mut over) = (Vec::new(), Vec::new(), Vec::new());
+    let (mut backgrounds, mut drawing, mut overlays) = (Vec::new(), Vec::new(), Vec::new());
     for layer in layers {
-        under.push(layer.background);
+        backgrounds.push(layer.background);
         drawing.push(layer.drawing);
-        over.push(layer.overlay);
+        overlays.push(layer.overlay);
     }
     view! {
-        <div class="stage" class:small=small node_ref=node data-role="stage">
-            {under}
+        <div class="stage" class:small=thumbnail node_ref=node data-role="stage">
+            {backgrounds}
             <svg
                 class="stage-drawing"
-                role=if small { "img" } else { "group" }
+                role=if thumbnail { "img" } else { "group" }
                 aria-label=label
                 width=move || format_px(size.get().0)
                 height=move || format_px(size.get().1)
@@ -78,9 +82,9 @@ pub fn Stage(
                 <Definitions />
                 {drawing}
             </svg>
-            {over}
-            <Sheets player=player small=small />
-            <Show when=move || !small><EmptyStage player=player /></Show>
+            {overlays}
+            <Sheets player=player thumbnail=thumbnail />
+            <Show when=move || !thumbnail><EmptyStage player=player /></Show>
             <SimulationProgress player=player />
             <Show when=move || size.get().0 == 0.0>
                 <p class="hidden-words">"The stage is being laid out."</p>
@@ -96,7 +100,7 @@ pub fn SimulationProgress(player: Player) -> impl IntoView {
     let is_waiting =
         Memo::new(move |_| progress.with(Option::is_some) && player.halted.get().is_none());
     let percent = move || {
-        progress.with(|progress| progress.map_or(0, |one| one.done * 100 / one.total.max(1)))
+        progress.with(|progress| progress.map_or(0, |work| work.done * 100 / work.total.max(1)))
     };
     view! {
         <Show when=move || is_waiting.get()>
@@ -115,7 +119,7 @@ pub fn HaltNotice(player: Player) -> impl IntoView {
     let lab_index = Memo::new(move |_| {
         player.halted.get()?;
         let handles_halt = |lab_ui: &&LabUi| {
-            lab_ui.halted_view.is_some() && player.read(|it| lab_ui.is_used_by(it))
+            lab_ui.halted_view.is_some() && player.read(|session| lab_ui.is_used_by(session))
         };
         player.labs.views.iter().position(handles_halt)
     });

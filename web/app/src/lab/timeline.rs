@@ -27,7 +27,9 @@ const LABEL_CHAR_WIDTH: f64 = 6.4;
 fn lanes_of(labs: &'static Labs, session: &Session) -> impl Iterator<Item = (usize, TimelineLane)> {
     let lanes =
         labs.views.iter().copied().filter_map(|lab_ui| Some((lab_ui.clusters, lab_ui.lane?)));
-    lanes.flat_map(|(clusters, lane)| clusters(session).into_iter().map(move |at| (at, lane)))
+    lanes.flat_map(|(clusters, lane)| {
+        clusters(session).into_iter().map(move |cluster| (cluster, lane))
+    })
 }
 
 #[component]
@@ -48,19 +50,20 @@ pub fn Timeline(
     });
     let zoom_range = RwSignal::new(None::<(u64, u64)>);
     let scale = Memo::new(move |_| {
-        let (start, last) = zoom_range.get().unwrap_or((0, end.get()));
-        TimeScale::new(start, last, size.get().0)
+        let (start, range_end) = zoom_range.get().unwrap_or((0, end.get()));
+        TimeScale::new(start, range_end, size.get().0)
     });
-    let share = Memo::new(move |_| scale.get().x(player.render_time()) / scale.get().width);
+    let fraction = Memo::new(move |_| scale.get().x(player.render_time()) / scale.get().width);
     let time_label = Memo::new(move |_| unit::clock(player.render_time()));
-    let values = Memo::new(move |_| (player.render_time() as f64 / 1e3, end.get() as f64 / 1e3));
+    let now_and_end_ms =
+        Memo::new(move |_| (player.render_time() as f64 / 1e3, end.get() as f64 / 1e3));
     let scrub = move |action: ScrubAction| {
         let scale = scale.get_untracked();
         let now = player.clock.get_untracked() as f64;
         match action {
-            ScrubAction::To(share) => player.seek(scale.time(share * scale.width)),
-            ScrubAction::By(share) => {
-                player.seek((now + share * (scale.end - scale.start)).max(0.0) as u64);
+            ScrubAction::SeekTo(fraction) => player.seek(scale.time(fraction * scale.width)),
+            ScrubAction::SeekBy(fraction) => {
+                player.seek((now + fraction * (scale.end - scale.start)).max(0.0) as u64);
             }
             ScrubAction::Start => player.seek(0),
             ScrubAction::End => player.seek(end.get_untracked()),
@@ -72,39 +75,45 @@ pub fn Timeline(
             return;
         }
         event.prevent_default();
-        let now = scale.get_untracked();
+        let current_scale = scale.get_untracked();
         let delta = if event.delta_y() == 0.0 { event.delta_x() } else { event.delta_y() };
         let x = node.get_untracked().map_or(0.0, |element| {
             f64::from(event.client_x()) - element.get_bounding_client_rect().left()
         });
         let run_end = end.get_untracked();
-        let (start, last) = now.zoom(x, f64::exp(-delta / 400.0), run_end);
-        zoom_range.set(if start == 0 && last >= run_end { None } else { Some((start, last)) });
+        let (start, range_end) = current_scale.zoom(x, f64::exp(-delta / 400.0), run_end);
+        zoom_range.set(if start == 0 && range_end >= run_end {
+            None
+        } else {
+            Some((start, range_end))
+        });
     };
-    let groups = player.watch_text(move |session| {
-        lanes_of(player.labs, session).map(|(at, _)| at).collect::<Vec<_>>()
+    let lane_clusters = player.watch_text(move |session| {
+        lanes_of(player.labs, session).map(|(cluster, _)| cluster).collect::<Vec<_>>()
     });
     // A single lane is titled by its content, several by their cluster names.
     let titles = player.watch_text(move |session| {
         let clusters = &session.scenario().clusters;
-        let name = |at: usize| clusters.get(at).map_or_else(String::new, |one| one.name.clone());
-        let alone = lanes_of(player.labs, session).count() == 1;
-        let title = |(at, lane): (usize, TimelineLane)| match alone {
+        let name = |cluster: usize| {
+            clusters.get(cluster).map_or_else(String::new, |cluster| cluster.name.clone())
+        };
+        let is_single_lane = lanes_of(player.labs, session).count() == 1;
+        let title = |(cluster, lane): (usize, TimelineLane)| match is_single_lane {
             true => lane.title.to_owned(),
-            false => name(at),
+            false => name(cluster),
         };
         lanes_of(player.labs, session).map(title).collect::<Vec<String>>()
     });
-    let bad_count =
+    let failed_count =
         move || lanes.with(|lanes| lanes.operations.iter().map(|bar| bar.failed).sum::<u32>());
     view! {
-        <section class="timeline" aria-label="Timeline" data-role="timeline" class:many=move || { groups.with(Vec::len) > 3 } style=("--terms", move || groups.with(Vec::len).to_string())>
+        <section class="timeline" aria-label="Timeline" data-role="timeline" class:many=move || { lane_clusters.with(Vec::len) > 3 } style=("--terms", move || lane_clusters.with(Vec::len).to_string())>
             <ul class="lane-names" aria-hidden="true">
                 <li class="lane-axis"></li>
                 <li>"Faults"</li>
                 <li>"Events"</li>
                 {move || titles.get().into_iter().map(|name| view! { <li class="lane-terms">{name}</li> }).collect_view()}
-                <li class="lane-operations" title=move || format!("{} failed", unit::count(f64::from(bad_count())))>"Operations"</li>
+                <li class="lane-operations" title=move || format!("{} failed", unit::count(f64::from(failed_count())))>"Operations"</li>
                 <li class="lane-course">" "</li>
                 <li>"Verdicts"</li>
             </ul>
@@ -128,11 +137,11 @@ pub fn Timeline(
                 </select>
             </label>
             <div class="lanes" node_ref=node on:wheel=wheel>
-                <Scrubber fraction=share time_label=time_label times_ms=values on_scrub=scrub>
+                <Scrubber fraction=fraction time_label=time_label times_ms=now_and_end_ms on_scrub=scrub>
                     <Axis scale=scale />
                     <Marks player=player scale=scale class="fault" marks=Memo::new(move |_| lanes.with(|lanes| lanes.faults.clone())) />
-                    <Marks player=player scale=scale class="note" marks=Memo::new(move |_| lanes.with(notes)) />
-                    <For each=move || groups.get() key=|at| *at let:cluster>
+                    <Marks player=player scale=scale class="note" marks=Memo::new(move |_| lanes.with(annotation_markers)) />
+                    <For each=move || lane_clusters.get() key=|at| *at let:cluster>
                         {player.read(|session| lanes_of(player.labs, session).find(|(at, _)| *at == cluster)).map(|(_, lane)| {
                             untrack(|| (lane.view)(player, cluster, scale, computed_until))
                         })}
@@ -150,7 +159,7 @@ pub fn Timeline(
                 </Scrubber>
             </div>
             <Show when=move || zoom_range.get().is_some()>
-                <button type="button" class="Reset zoom" on:click=move |_| zoom_range.set(None)>"Show the whole run"</button>
+                <button type="button" class="button small timeline-whole" on:click=move |_| zoom_range.set(None)>"Reset zoom"</button>
             </Show>
             <p class="hidden-words">{move || { player.throttled_revision.track(); series.with(|series| describe_value(series, player.clock.get_untracked())) }}</p>
         </section>
@@ -158,8 +167,8 @@ pub fn Timeline(
 }
 
 /// Merges annotations and captions into one lane, ordered by time.
-fn notes(lanes: &TimelineLanes) -> Vec<MarkerView> {
-    let mut marks = lanes.notes.clone();
+fn annotation_markers(lanes: &TimelineLanes) -> Vec<MarkerView> {
+    let mut marks = lanes.protocol_events.clone();
     for mark in &lanes.captions {
         let index = marks.partition_point(|other| other.at <= mark.at);
         marks.insert(index, MarkerView { text: format!("“{}”", mark.text), ..mark.clone() });
@@ -206,7 +215,7 @@ fn Marks(
     class: &'static str,
     marks: Memo<Vec<MarkerView>>,
 ) -> impl IntoView {
-    let drawn = Memo::new(move |_| {
+    let placed_markers = Memo::new(move |_| {
         let scale = scale.get();
         marks.with(|marks| {
             let times: Vec<u64> = marks.iter().map(|mark| mark.at.0).collect();
@@ -214,22 +223,25 @@ fn Marks(
             let labels: Vec<String> =
                 groups.iter().map(|group| group_label(group, marks)).collect();
             let xs: Vec<f64> = groups.iter().map(|group| group.x).collect();
-            let widths: Vec<f64> =
-                labels.iter().map(|label| LABEL_PADDING + label.chars().count() as f64 * LABEL_CHAR_WIDTH).collect();
+            let widths: Vec<f64> = labels
+                .iter()
+                .map(|label| LABEL_PADDING + label.chars().count() as f64 * LABEL_CHAR_WIDTH)
+                .collect();
             let fits = labels_fit(&xs, &widths, scale.width);
             groups
                 .iter()
                 .enumerate()
                 .map(|(index, group)| {
                     let mark = &marks[group.first];
-                    let shown = (labels[index].clone(), fits[index], all_recoveries(group, marks));
-                    (xs[index], shown, mark.at.0, mark.seq, group_tooltip(group, marks))
+                    let appearance =
+                        (labels[index].clone(), fits[index], all_recoveries(group, marks));
+                    (xs[index], appearance, mark.at.0, mark.seq, group_tooltip(group, marks))
                 })
                 .collect::<Vec<_>>()
         })
     });
     // Faults and recoveries differ in shape as well as color.
-    let sign = move |is_recovery: bool| match class {
+    let symbol = move |is_recovery: bool| match class {
         "fault" if is_recovery => "△",
         "fault" => "▲",
         _ => "●",
@@ -237,10 +249,10 @@ fn Marks(
     view! {
         <div class=format!("lane marks {class}")>
             {move || {
-                drawn
+                placed_markers
                     .get()
                     .into_iter()
-                    .map(|(x, (labels, label_fits, is_recovery), at, seq, title)| {
+                    .map(|(x, (label, label_fits, is_recovery), at, seq, title)| {
                         let jump_to = move |_| {
                             player.pause();
                             player.seek(at);
@@ -259,8 +271,8 @@ fn Marks(
                                 style:left=format!("{}px", format_px(x))
                                 on:click=jump_to
                             >
-                                <span class="mark-sign" aria-hidden="true">{sign(is_recovery)}</span>
-                                <span class=if label_fits { "" } else { "hidden-words" }>{labels}</span>
+                                <span class="mark-sign" aria-hidden="true">{symbol(is_recovery)}</span>
+                                <span class=if label_fits { "" } else { "hidden-words" }>{label}</span>
                             </button>
                         }
                     })
@@ -275,7 +287,7 @@ fn group_label(group: &MarkGroup, marks: &[MarkerView]) -> String {
     let first = &marks[group.first].text;
     match group.count {
         1 => first.clone(),
-        many => format!("{first} (+{})", many - 1),
+        count => format!("{first} (+{})", count - 1),
     }
 }
 
@@ -305,7 +317,7 @@ fn Operations(
         bars.with(|bars| {
             let max = bars.iter().map(|bar| bar.succeeded + bar.failed).max().unwrap_or(0).max(1);
             let bucket_micros = bucket_micros.get();
-            let (mut good, mut bad) = (String::new(), String::new());
+            let (mut succeeded_path, mut failed_path) = (String::new(), String::new());
             for (index, bar) in bars.iter().enumerate() {
                 let left = scale.x(index as u64 * bucket_micros);
                 let right = scale.x((index as u64 + 1) * bucket_micros);
@@ -319,26 +331,27 @@ fn Operations(
                         (f64::from(count) / f64::from(max) * (BARS_HEIGHT - 2.0)).max(1.5)
                     }
                 };
-                let (up, down) = (height_of(bar.succeeded), height_of(bar.failed));
+                let (succeeded_height, failed_height) =
+                    (height_of(bar.succeeded), height_of(bar.failed));
                 let width = (right - left - 0.4).max(0.6);
-                good.push_str(&format!(
+                succeeded_path.push_str(&format!(
                     "M{} {}v-{}h{}v{}z",
                     format_px(left),
                     format_px(BARS_HEIGHT),
-                    format_px(up),
+                    format_px(succeeded_height),
                     format_px(width),
-                    format_px(up)
+                    format_px(succeeded_height)
                 ));
-                bad.push_str(&format!(
+                failed_path.push_str(&format!(
                     "M{} {}v-{}h{}v{}z",
                     format_px(left),
-                    format_px(BARS_HEIGHT - up),
-                    format_px(down),
+                    format_px(BARS_HEIGHT - succeeded_height),
+                    format_px(failed_height),
                     format_px(width),
-                    format_px(down)
+                    format_px(failed_height)
                 ));
             }
-            (good, bad)
+            (succeeded_path, failed_path)
         })
     });
     view! {
@@ -372,20 +385,20 @@ fn verdict_markers(verdicts: &[(MarkerView, Outcome)], scale: TimeScale) -> Vec<
     for (mark, outcome) in verdicts {
         let (at, outcome) = (mark.at.0, *outcome);
         let x = scale.x(at).min(scale.width - VERDICT_MARKER_WIDTH);
-        let (.., holds) = verdicts::outcome_style(outcome);
-        let label = format!("{}: {} {holds}", unit::time(at as f64), mark.text);
-        let same = |it: &&mut VerdictMarker| {
-            it.outcome == outcome && (x - it.x).abs() < VERDICT_MARKER_WIDTH
+        let (.., outcome_label) = verdicts::outcome_style(outcome);
+        let label = format!("{}: {} {outcome_label}", unit::time(at as f64), mark.text);
+        let can_merge = |marker: &&mut VerdictMarker| {
+            marker.outcome == outcome && (x - marker.x).abs() < VERDICT_MARKER_WIDTH
         };
-        match markers.iter_mut().find(same) {
-            Some(it) => it.label += &format!("\n{label}"),
+        match markers.iter_mut().find(can_merge) {
+            Some(marker) => marker.label += &format!("\n{label}"),
             None => markers.push(VerdictMarker { x, outcome, at, seq: mark.seq, label }),
         }
     }
     let mut next = scale.width;
-    for it in markers.iter_mut().rev() {
-        it.x = it.x.min(next - VERDICT_MARKER_WIDTH);
-        next = it.x;
+    for marker in markers.iter_mut().rev() {
+        marker.x = marker.x.min(next - VERDICT_MARKER_WIDTH);
+        next = marker.x;
     }
     markers
 }
@@ -396,12 +409,12 @@ fn VerdictMarks(
     scale: Memo<TimeScale>,
     lanes: Memo<TimelineLanes>,
 ) -> impl IntoView {
-    let (quiet, hidden_from) =
+    let (all_hidden, hidden_from) =
         (Memo::new(move |_| player.hides_verdicts()), player.next_hidden_verdict());
-    let marker_view = move |it: VerdictMarker| {
-        let (class, sign, _) = verdicts::outcome_style(it.outcome);
+    let marker_view = move |marker: VerdictMarker| {
+        let (class, symbol, _) = verdicts::outcome_style(marker.outcome);
         let class = format!("mark {class}");
-        let VerdictMarker { at, seq, label, .. } = it;
+        let VerdictMarker { at, seq, label, .. } = marker;
         let jump_to = move |_| {
             player.pause();
             player.seek(at);
@@ -411,8 +424,8 @@ fn VerdictMarks(
         };
         view! {
             <button type="button" class=class data-mark="verdict" data-at=at tabindex="-1" title=label.clone()
-                style:left=format!("{}px", format_px(it.x)) on:click=jump_to>
-                <span class="mark-sign" aria-hidden="true">{sign}</span>
+                style:left=format!("{}px", format_px(marker.x)) on:click=jump_to>
+                <span class="mark-sign" aria-hidden="true">{symbol}</span>
                 <span class="hidden-words">{label.clone()}</span>
             </button>
         }
@@ -420,8 +433,8 @@ fn VerdictMarks(
     view! {
         <div class="lane marks verdict-marks">
             {move || lanes.with(|lanes| {
-                let (quiet, hidden_from) = (quiet.get(), hidden_from.get());
-                let revealed = lanes.verdicts.iter().filter(|it| !quiet && hidden_from.is_none_or(|from| it.0.at < from));
+                let (all_hidden, hidden_from) = (all_hidden.get(), hidden_from.get());
+                let revealed = lanes.verdicts.iter().filter(|marker| !all_hidden && hidden_from.is_none_or(|from| marker.0.at < from));
                 verdict_markers(&revealed.cloned().collect::<Vec<_>>(), scale.get()).into_iter().map(marker_view).collect_view()
             })}
         </div>
@@ -448,8 +461,9 @@ mod tests {
             (mark(98, "c"), Outcome::Failed),
         ];
         let markers = verdict_markers(&all, TimeScale::new(0, 100, 300.0));
-        let seen: Vec<_> = markers.iter().map(|it| (it.x, it.outcome == Outcome::Held)).collect();
-        assert_eq!(seen, [(30.0, true), (270.0, true), (280.0, false), (290.0, true)]);
+        let positions: Vec<_> =
+            markers.iter().map(|marker| (marker.x, marker.outcome == Outcome::Held)).collect();
+        assert_eq!(positions, [(30.0, true), (270.0, true), (280.0, false), (290.0, true)]);
         let markers = verdict_markers(&all, TimeScale::new(0, 100, 100.0));
         assert_eq!(markers.len(), 3);
         assert!(markers[1].label.ends_with("d holds") && markers[1].label.contains("b holds"));

@@ -77,28 +77,28 @@ pub fn RunUntil(
     let query = RwSignal::new(String::new());
     let suggestions = player.watch_text(move |session| {
         let mut all: Vec<&'static str> = Vec::new();
-        for word in player
+        for suggestion in player
             .labs
             .used_by(session)
             .flat_map(|lab_ui| lab_ui.run_until_suggestions)
             .chain(&COMMON_SUGGESTIONS)
         {
-            if !all.contains(word) {
-                all.push(word);
+            if !all.contains(suggestion) {
+                all.push(suggestion);
             }
         }
         all
     });
     let examples =
         move || suggestions.with(|all| all.iter().take(3).copied().collect::<Vec<_>>().join(", "));
-    let (id, list) =
+    let (id, list_id) =
         if narrow { ("until-log", "until-log-words") } else { ("until", "until-words") };
     let submit = move |event: SubmitEvent| {
         event.prevent_default();
-        let roles: Vec<&str> = player.read(|session| {
-            player.labs.used_by(session).flat_map(|it| it.event_kinds).copied().collect()
+        let event_kinds: Vec<&str> = player.read(|session| {
+            player.labs.used_by(session).flat_map(|lab_ui| lab_ui.event_kinds).copied().collect()
         });
-        player.run_until(&query.get_untracked(), &roles);
+        player.run_until(&query.get_untracked(), &event_kinds);
     };
     view! {
         <form class="until" class:until-log=narrow on:submit=submit>
@@ -107,7 +107,7 @@ pub fn RunUntil(
                 id=id
                 class="field"
                 type="text"
-                list=list
+                list=list_id
                 placeholder=move || format!("Run until … {}", examples())
                 autocomplete="off"
                 data-role=id
@@ -115,8 +115,8 @@ pub fn RunUntil(
                 on:input=move |event| query.set(event_target_value(&event))
                 on:keydown=|event| event.stop_propagation()
             />
-            <datalist id=list>
-                {move || suggestions.get().into_iter().map(|word| view! { <option value=word></option> }).collect_view()}
+            <datalist id=list_id>
+                {move || suggestions.get().into_iter().map(|suggestion| view! { <option value=suggestion></option> }).collect_view()}
             </datalist>
             <button type="submit" class="button small" disabled=move || query.with(|query| query.trim().is_empty())>
                 <Icon name="next" />

@@ -11,7 +11,7 @@ use shardlab_worker::{Attachments, Worker};
 #[derive(Clone, Copy, Default)]
 pub struct VariantRuns {
     /// The finished runs, in order.
-    pub members: RwSignal<Vec<VariantResult>>,
+    pub results: RwSignal<Vec<VariantResult>>,
     /// The number of variants; zero until the worker has reported it.
     pub total: RwSignal<u32>,
     /// Stopping the worker keeps the finished runs.
@@ -27,8 +27,8 @@ impl VariantRuns {
         self.worker.start(ParameterSweepJob { scenario, files, variants }, move |response| {
             match response {
                 ParameterSweepResponse::Total(total) => self.total.set(total),
-                ParameterSweepResponse::Member(member) => {
-                    self.members.update(|members| members.push(member));
+                ParameterSweepResponse::Variant(result) => {
+                    self.results.update(|results| results.push(result));
                 }
                 ParameterSweepResponse::Done => self.worker.stop(),
             }
@@ -38,13 +38,13 @@ impl VariantRuns {
     /// Cancels the job and discards its results.
     pub fn clear(self) {
         self.worker.reset();
-        self.members.set(Vec::new());
+        self.results.set(Vec::new());
         self.total.set(0);
     }
 
     /// Whether more results are expected. Reactive.
     #[must_use]
     pub fn is_pending(self) -> bool {
-        self.worker.is_running() && self.members.with(Vec::len) < self.total.get() as usize
+        self.worker.is_running() && self.results.with(Vec::len) < self.total.get() as usize
     }
 }

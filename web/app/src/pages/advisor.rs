@@ -9,7 +9,7 @@ use std::time::Duration;
 use wasm_bindgen_futures::JsFuture;
 use web_sys::{DragEvent, Event, File, HtmlInputElement};
 
-use crate::panels::files::{TABLE, looks_binary, read_chunk};
+use crate::panels::files::{ADVISOR_TABLE, looks_binary, read_chunk};
 use shardlab_layout::unit;
 use shardlab_ui::player::encode_link;
 use shardlab_ui::player::session::placement_scenario;
@@ -30,7 +30,7 @@ const DEBOUNCE_MS: u64 = 400;
 
 thread_local! {
     /// The last workload input, restored when the user returns from the lab.
-    static ASKED: RefCell<Option<WorkloadInput>> = const { RefCell::new(None) };
+    static LAST_WORKLOAD: RefCell<Option<WorkloadInput>> = const { RefCell::new(None) };
 }
 
 #[derive(Clone, Default)]
@@ -58,7 +58,7 @@ struct AdvisorState {
     nodes_after: RwSignal<u32>,
     replicas: RwSignal<u32>,
     /// Also evaluate column pairs that no query filters on.
-    every_pair: RwSignal<bool>,
+    include_all_pairs: RwSignal<bool>,
     queries: RwSignal<String>,
     /// The queries were guessed from the column names.
     guessed: RwSignal<bool>,
@@ -80,7 +80,7 @@ impl AdvisorState {
             nodes: RwSignal::new(8),
             nodes_after: RwSignal::new(9),
             replicas: RwSignal::new(3),
-            every_pair: RwSignal::new(false),
+            include_all_pairs: RwSignal::new(false),
             queries: RwSignal::new(String::new()),
             guessed: RwSignal::new(false),
             assumptions: RwSignal::new(String::new()),
@@ -151,16 +151,16 @@ impl AdvisorState {
 
     /// Samples a table and analyzes it. Without `input`, the queries are guessed.
     fn read(self, file: File, input: Option<WorkloadInput>) {
-        TABLE.set(Some(file.clone()));
+        ADVISOR_TABLE.set(Some(file.clone()));
         let generation = self.next_generation();
         self.analysis.set(Ok(None));
         spawn_local(async move {
             let name = file.name();
             let chunks = (file.size() / CHUNK_BYTES).ceil().max(1.0);
             let step = (chunks / MAX_CHUNKS).max(1.0);
-            let (mut sample, mut at) = (None::<TableSample>, 0.0);
-            while at < chunks {
-                let from = at.floor() * CHUNK_BYTES;
+            let (mut sample, mut chunk_index) = (None::<TableSample>, 0.0);
+            while chunk_index < chunks {
+                let from = chunk_index.floor() * CHUNK_BYTES;
                 let chunk = read_chunk(&file, from, from + CHUNK_BYTES).await;
                 if !self.is_current(generation) {
                     return;
@@ -173,17 +173,18 @@ impl AdvisorState {
                         "File {name} is not text. Save it as UTF-8 CSV or plain text."
                     ));
                 }
-                at += step;
+                chunk_index += step;
                 if step > 1.0 {
                     // Non-adjacent chunks are trimmed to whole rows.
                     let end =
                         chunk.iter().rposition(|byte| *byte == b'\n').map_or(0, |end| end + 1);
                     chunk.truncate(end);
-                    let start = chunk.iter().position(|byte| *byte == b'\n').map_or(0, |at| at + 1);
+                    let start =
+                        chunk.iter().position(|byte| *byte == b'\n').map_or(0, |index| index + 1);
                     chunk.drain(..if from > 0.0 { start } else { 0 });
                 }
                 let sample = sample.get_or_insert_with(|| TableSample::new(&chunk));
-                sample.read(&chunk, at >= chunks);
+                sample.read(&chunk, chunk_index >= chunks);
                 if sample.pending_bytes() as f64 > CHUNK_BYTES {
                     return self.fail(format!(
                         "File {name} has an unterminated field; a closing quote may be missing."
@@ -192,7 +193,7 @@ impl AdvisorState {
                 self.status.set(format!(
                     "Reading {name}: {} rows, {}",
                     unit::with_commas(sample.total_rows),
-                    unit::percent((at / chunks).min(1.0))
+                    unit::percent((chunk_index / chunks).min(1.0))
                 ));
             }
             let Some(sample) = sample.filter(|sample| sample.sampled_rows() > 0) else {
@@ -201,29 +202,30 @@ impl AdvisorState {
             let WorkloadInput { queries, guessed, assumptions } = input
                 .unwrap_or_else(|| WorkloadInput { guessed: true, ..WorkloadInput::default() });
             self.queries.set(match queries.is_empty() {
-                true => shard_key::guess_queries(&sample.names),
+                true => shard_key::guess_queries(&sample.column_names),
                 false => queries,
             });
             self.guessed.set(guessed);
             self.assumptions.set(assumptions);
             self.sample.set_value(Some(sample));
             self.table.set((name, 1.0 / step));
-            self.measure();
+            self.evaluate_candidates();
         });
     }
 
     /// Evaluates the candidate keys, yielding to the browser between them.
-    fn measure(self) {
+    fn evaluate_candidates(self) {
         let generation = self.next_generation();
         let (nodes, nodes_after) = (self.nodes.get_untracked(), self.nodes_after.get_untracked());
         let input = self.queries.get_untracked();
         if input.trim().is_empty() {
             return self.reject_queries(
-                "Enter at least one query pattern; the best key depends on the workload.".to_owned(),
+                "Enter at least one query pattern; the best key depends on the workload."
+                    .to_owned(),
             );
         }
         let Some(queries) = self.sample.with_value(|sample| {
-            sample.as_ref().map(|sample| shard_key::parse_queries(&input, &sample.names))
+            sample.as_ref().map(|sample| shard_key::parse_queries(&input, &sample.column_names))
         }) else {
             return;
         };
@@ -232,18 +234,29 @@ impl AdvisorState {
                 nodes,
                 target_nodes: nodes_after,
                 queries,
-                guessed: self.guessed.get_untracked(),
+                queries_guessed: self.guessed.get_untracked(),
             },
             Err(text) => return self.reject_queries(text),
         };
         let assumptions = self.assumptions.get_untracked();
-        ASKED.set(Some(WorkloadInput { queries: input, guessed: workload.guessed, assumptions }));
-        let count = self.sample.with_value(|it| it.as_ref().map_or(0, |sample| sample.names.len()));
-        let all = shard_key::candidates(count, &workload.queries, self.every_pair.get_untracked());
+        LAST_WORKLOAD.set(Some(WorkloadInput {
+            queries: input,
+            guessed: workload.queries_guessed,
+            assumptions,
+        }));
+        let count = self
+            .sample
+            .with_value(|sample| sample.as_ref().map_or(0, |sample| sample.column_names.len()));
+        let candidate_keys =
+            shard_key::candidates(count, &workload.queries, self.include_all_pairs.get_untracked());
         spawn_local(async move {
             let mut candidates = Vec::new();
-            for (at, columns) in all.iter().enumerate() {
-                self.status.set(format!("Evaluating key {} of {}", at + 1, all.len()));
+            for (index, columns) in candidate_keys.iter().enumerate() {
+                self.status.set(format!(
+                    "Evaluating key {} of {}",
+                    index + 1,
+                    candidate_keys.len()
+                ));
                 yield_to_browser().await;
                 if !self.is_current(generation) {
                     return;
@@ -255,23 +268,27 @@ impl AdvisorState {
                 }));
             }
             let advice = self.sample.with_value(|sample| {
-                sample.as_ref().and_then(|it| shard_key::advise(&candidates, &it.names, &workload))
+                sample.as_ref().and_then(|sample| {
+                    shard_key::advise(&candidates, &sample.column_names, &workload)
+                })
             });
             self.status.set(String::new());
             self.analysis.set(Ok(advice.map(|advice| Analysis { candidates, advice, workload })));
         });
     }
 
-    fn names(self) -> Vec<String> {
-        self.sample.with_value(|it| it.as_ref().map(|it| it.names.clone())).unwrap_or_default()
+    fn column_names(self) -> Vec<String> {
+        self.sample
+            .with_value(|sample| sample.as_ref().map(|sample| sample.column_names.clone()))
+            .unwrap_or_default()
     }
 }
 
 async fn yield_to_browser() {
-    let promise = js_sys::Promise::new(&mut |done, _| {
+    let promise = js_sys::Promise::new(&mut |resolve, _| {
         set_timeout(
             move || {
-                let _ = done.call0(&wasm_bindgen::JsValue::NULL);
+                let _ = resolve.call0(&wasm_bindgen::JsValue::NULL);
             },
             Duration::ZERO,
         );
@@ -283,28 +300,32 @@ async fn yield_to_browser() {
 pub fn ShardKeyAdvisor() -> impl IntoView {
     let state = AdvisorState::new();
     // Restore the table when the user returns from the lab.
-    if let Some(table) = TABLE.with_borrow(Clone::clone) {
-        state.read(table, ASKED.with_borrow(Clone::clone));
+    if let Some(table) = ADVISOR_TABLE.with_borrow(Clone::clone) {
+        state.read(table, LAST_WORKLOAD.with_borrow(Clone::clone));
     }
     let edit_count = StoredValue::new(0_u32);
-    let measure_debounced = move || {
+    let evaluate_debounced = move || {
         edit_count.update_value(|number| *number += 1);
         let this_edit = edit_count.get_value();
         set_timeout(
             move || {
                 if edit_count.try_get_value() == Some(this_edit) {
-                    state.measure();
+                    state.evaluate_candidates();
                 }
             },
             Duration::from_millis(DEBOUNCE_MS),
         );
     };
-    let number = move |label: &'static str, role: &'static str, target: RwSignal<u32>, max: u32| {
+    let number_field = move |label: &'static str,
+                             role: &'static str,
+                             target: RwSignal<u32>,
+                             max: u32| {
         let on_input = move |event: Event| {
-            let given = event_target_value(&event).parse().ok();
-            if let Some(number) = given.filter(|it| (1..=shard_key::MAX_NODES).contains(it)) {
+            let parsed = event_target_value(&event).parse().ok();
+            if let Some(number) = parsed.filter(|count| (1..=shard_key::MAX_NODES).contains(count))
+            {
                 target.set(number);
-                measure_debounced();
+                evaluate_debounced();
             }
         };
         view! {
@@ -323,7 +344,7 @@ pub fn ShardKeyAdvisor() -> impl IntoView {
             state.synthesize(&field.value());
         }
     };
-    let answer = move || {
+    let recommendation = move || {
         state.analysis.get().map(|analysis| {
             analysis.map(|analysis| view! { <Recommendation state=state analysis=analysis /> })
         })
@@ -385,12 +406,12 @@ pub fn ShardKeyAdvisor() -> impl IntoView {
                                 on:input=move |event: Event| {
                                     state.guessed.set(false);
                                     state.queries.set(event_target_value(&event));
-                                    measure_debounced();
+                                    evaluate_debounced();
                                 } />
                         </label>
-                        {number("Nodes", "choose-nodes", state.nodes, 64)}
-                        {number("Nodes after resize", "choose-then", state.nodes_after, 64)}
-                        {number("Replication factor", "choose-replicas", state.replicas, 7)}
+                        {number_field("Nodes", "choose-nodes", state.nodes, 64)}
+                        {number_field("Nodes after resize", "choose-then", state.nodes_after, 64)}
+                        {number_field("Replication factor", "choose-replicas", state.replicas, 7)}
                     </form>
                     {move || Some(state.query_error.get()).filter(|text| !text.is_empty()).map(|text| view! {
                         <p class="state fault" role="alert">{text}" The recommendation below is for the last valid queries."</p>
@@ -400,12 +421,12 @@ pub fn ShardKeyAdvisor() -> impl IntoView {
                     <p hidden=move || state.assumptions.with(String::is_empty)>"The rows are synthetic. "{move || state.assumptions.get()}" A single very frequent value would change the recommendation."</p>
                 </Show>
                 <p role="status" class="quiet" data-role="choose-busy">{move || state.status.get()}</p>
-                <ErrorBoundary fallback=alert>{answer}</ErrorBoundary>
+                <ErrorBoundary fallback=alert>{recommendation}</ErrorBoundary>
                 <div class="button-row" hidden=move || state.analysis.with(|analysis| !matches!(analysis, Ok(Some(_))))>
-                    <Button label="Include column pairs that no query filters on" class="small" data_role="choose-pairs" pressed=state.every_pair
+                    <Button label="Include column pairs that no query filters on" class="small" data_role="choose-pairs" pressed=state.include_all_pairs
                         on_press=move |()| {
-                            state.every_pair.update(|it| *it = !*it);
-                            state.measure();
+                            state.include_all_pairs.update(|enabled| *enabled = !*enabled);
+                            state.evaluate_candidates();
                         } />
                 </div>
             </main>
@@ -417,17 +438,17 @@ pub fn ShardKeyAdvisor() -> impl IntoView {
 #[component]
 fn Recommendation(state: AdvisorState, analysis: Analysis) -> impl IntoView {
     let Analysis { candidates, advice, workload } = analysis;
-    let names = state.names();
+    let names = state.column_names();
     let (table, fraction_read) = state.table.get_untracked();
-    let (seen, sampled) = state.sample.with_value(|it| {
-        it.as_ref().map_or((0, 0), |it| (it.total_rows, it.sampled_rows() as u64))
+    let (rows_read, sampled) = state.sample.with_value(|sample| {
+        sample.as_ref().map_or((0, 0), |sample| (sample.total_rows, sample.sampled_rows() as u64))
     });
-    let measured = if seen == sampled && fraction_read >= 1.0 {
-        format!("All {} rows of {table}.", unit::with_commas(seen))
+    let sample_description = if rows_read == sampled && fraction_read >= 1.0 {
+        format!("All {} rows of {table}.", unit::with_commas(rows_read))
     } else {
-        let all = unit::count(seen as f64 / fraction_read);
+        let estimated_rows = unit::count(rows_read as f64 / fraction_read);
         let sampled = unit::with_commas(sampled);
-        let error = match fraction_read < 1.0 {
+        let accuracy_note = match fraction_read < 1.0 {
             true => format!(
                 ", in {MAX_CHUNKS} evenly spaced blocks. Shares are accurate to 0.3 % if the \
                  rows are unordered, and to {} for a sorted column",
@@ -436,46 +457,55 @@ fn Recommendation(state: AdvisorState, analysis: Analysis) -> impl IntoView {
             false => "; shares are accurate to 0.3 %".to_owned(),
         };
         format!(
-            "{sampled} rows of {table}, randomly sampled from about {all}{error}. Distinct \
+            "{sampled} rows of {table}, randomly sampled from about {estimated_rows}{accuracy_note}. Distinct \
              counts refer to the sample and are lower bounds."
         )
     };
     let list = |text: Vec<String>| {
         view! { <ul>{text.into_iter().map(|text| view! { <li>{text}</li> }).collect_view()}</ul> }
     };
-    let load = format!("Max/mean load, {} nodes", workload.nodes);
-    let moved = format!("Moved, {} to {} nodes", workload.nodes, workload.target_nodes);
+    let load_header = format!("Max/mean load, {} nodes", workload.nodes);
+    let moved_header = format!("Moved, {} to {} nodes", workload.nodes, workload.target_nodes);
     // No node has two replicas of a row.
     let replicas = state.replicas.get_untracked().min(workload.target_nodes);
     // A row that changes its shard goes to every replica of the new one.
-    let scale = f64::from(replicas) * seen as f64 / fraction_read / sampled.max(1) as f64;
-    let data_moved = format!("Data moved, × {replicas}");
+    let scale = f64::from(replicas) * rows_read as f64 / fraction_read / sampled.max(1) as f64;
+    let data_moved_header = format!("Data moved, × {replicas}");
     let lines: Vec<Vec<String>> = advice
         .ranking
         .iter()
-        .map(|at| {
-            let it = &candidates[*at];
+        .map(|index| {
+            let candidate = &candidates[*index];
             vec![
-                shard_key::candidate_name(it, &names),
-                unit::with_commas(it.distinct as u64),
-                if it.is_unique { "all unique".to_owned() } else { it.top.0.clone() },
-                if it.is_unique { "1 row".to_owned() } else { unit::percent(it.top.1) },
-                format!("{:.2}", it.imbalance),
-                format!("{:.1}", it.mean_fan_out),
-                unit::percent(it.peak_query_share),
-                unit::percent(it.moved),
-                unit::bytes(it.moved_bytes as f64 * scale),
-                shard_key::describe_flaw(it, &workload).unwrap_or_default(),
+                shard_key::candidate_name(candidate, &names),
+                unit::with_commas(candidate.distinct as u64),
+                if candidate.is_unique {
+                    "all unique".to_owned()
+                } else {
+                    candidate.top_value.0.clone()
+                },
+                if candidate.is_unique {
+                    "1 row".to_owned()
+                } else {
+                    unit::percent(candidate.top_value.1)
+                },
+                format!("{:.2}", candidate.imbalance),
+                format!("{:.1}", candidate.mean_fan_out),
+                unit::percent(candidate.peak_query_share),
+                unit::percent(candidate.moved_share),
+                unit::bytes(candidate.moved_bytes as f64 * scale),
+                shard_key::describe_flaw(candidate, &workload).unwrap_or_default(),
             ]
         })
         .collect();
-    let ranked: Vec<Candidate> = advice.ranking.iter().map(|at| candidates[*at].clone()).collect();
+    let ranked: Vec<Candidate> =
+        advice.ranking.iter().map(|index| candidates[*index].clone()).collect();
     let count = ranked.len();
     let links: Vec<Option<String>> = ranked
         .iter()
         .zip(&lines)
-        .map(|(it, line)| {
-            (it.key.columns.len() == 1 && !it.key.by_range).then(|| {
+        .map(|(candidate, line)| {
+            (candidate.key.columns.len() == 1 && !candidate.key.by_range).then(|| {
                 format!(
                     "#{}",
                     encode_link(&placement_scenario(
@@ -488,18 +518,18 @@ fn Recommendation(state: AdvisorState, analysis: Analysis) -> impl IntoView {
         })
         .collect();
     // The sort key of a cell.
-    let value = move |column: usize, at: usize| {
-        let it = &ranked[at];
-        let bytes = it.moved_bytes as f64;
+    let value = move |column: usize, index: usize| {
+        let candidate = &ranked[index];
+        let bytes = candidate.moved_bytes as f64;
         [
-            at as f64,
-            it.distinct as f64,
+            index as f64,
+            candidate.distinct as f64,
             0.0,
-            it.top.1,
-            it.imbalance,
-            it.mean_fan_out,
-            it.peak_query_share,
-            it.moved,
+            candidate.top_value.1,
+            candidate.imbalance,
+            candidate.mean_fan_out,
+            candidate.peak_query_share,
+            candidate.moved_share,
             bytes,
         ][column]
     };
@@ -509,24 +539,24 @@ fn Recommendation(state: AdvisorState, analysis: Analysis) -> impl IntoView {
         "Distinct values",
         "Top value",
         "Top value share",
-        &load,
+        &load_header,
         "Nodes per query",
         "Busiest node's query share",
-        &moved,
-        &data_moved,
+        &moved_header,
+        &data_moved_header,
         "Drawback",
     ];
-    let headers = headers.into_iter().enumerate().map(|(at, head)| match at {
+    let headers = headers.into_iter().enumerate().map(|(index, title)| match index {
         // The text columns are not sortable.
-        0 | 2 | 9 => Either::Left(view! { <th scope="col">{head.to_owned()}</th> }),
-        _ => Either::Right(sort.header(at, head, head.to_owned().into_any())),
+        0 | 2 | 9 => Either::Left(view! { <th scope="col">{title.to_owned()}</th> }),
+        _ => Either::Right(sort.header(index, title, title.to_owned().into_any())),
     });
-    let row = move |at: usize| {
-        let link = links[at].clone();
-        let mut cells = lines[at].clone().into_iter();
+    let row = move |index: usize| {
+        let link = links[index].clone();
+        let mut cells = lines[index].clone().into_iter();
         let key = cells.next().unwrap_or_default();
         view! {
-            <tr class:best=at == 0>
+            <tr class:best=index == 0>
                 <th scope="row">{match link {
                     Some(link) => Either::Left(view! { <a href=link title="Simulate placement with this key">{key}</a> }),
                     None => Either::Right(key),
@@ -535,10 +565,10 @@ fn Recommendation(state: AdvisorState, analysis: Analysis) -> impl IntoView {
             </tr>
         }
     };
-    let all = view! {
+    let candidate_table = view! {
         <div class="compare-scroll" tabindex="0" role="region" aria-label="Candidate keys">
             <table class="metrics compare-table">
-                <caption>{measured}</caption>
+                <caption>{sample_description}</caption>
                 <thead><tr>{headers.collect_view()}</tr></thead>
                 <tbody>{move || sort.sorted_indices(count, &value).into_iter().map(&row).collect_view()}</tbody>
             </table>
@@ -556,7 +586,7 @@ fn Recommendation(state: AdvisorState, analysis: Analysis) -> impl IntoView {
                 <h3>"Caveats"</h3>
                 {list(advice.caveats.clone())}
             })}
-            <Tables title="Candidate keys">{all}</Tables>
+            <Tables title="Candidate keys">{candidate_table}</Tables>
         </section>
     }
 }

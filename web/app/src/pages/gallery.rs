@@ -78,38 +78,38 @@ fn Catalog(
     let counts = {
         let themes = themes.clone();
         Memo::new(move |_| {
-            let found = |list: &Vec<&Header>| {
-                filter.with(|filter| list.iter().filter(|header| filter.matches(header)).count())
+            let match_count = |headers: &Vec<&Header>| {
+                filter.with(|filter| headers.iter().filter(|header| filter.matches(header)).count())
             };
-            themes.iter().map(|theme| found(&theme.1)).collect::<Vec<usize>>()
+            themes.iter().map(|theme| match_count(&theme.1)).collect::<Vec<usize>>()
         })
     };
     let has_matches = move |theme: usize| counts.with(|counts| counts[theme] > 0);
-    let found = move || counts.with(|counts| counts.iter().sum::<usize>());
-    let count_label = move || match found() {
+    let match_count = move || counts.with(|counts| counts.iter().sum::<usize>());
+    let count_label = move || match match_count() {
         0 => "No matching scenarios. ".to_owned(),
-        found if found == total => format!("{total} scenarios"),
-        found => format!("{found} of {total} scenarios"),
+        match_count if match_count == total => format!("{total} scenarios"),
+        match_count => format!("{match_count} of {total} scenarios"),
     };
     let rendered = RwSignal::new(if render_eagerly { themes.len() } else { 0 });
     render_incrementally(rendered, themes.len());
-    let theme = |at: usize, title: &'static str, list: Vec<&'static Header>| {
+    let theme = |index: usize, title: &'static str, headers: Vec<&'static Header>| {
         let card = move |&header: &&'static Header| {
             let preview = Signal::derive(move || previews.get()?.ok()?.get(header.name));
             view! { <Card header=header filter=filter preview=preview /> }
         };
-        let rendered = Memo::new(move |_| rendered.get() > at);
+        let rendered = Memo::new(move |_| rendered.get() > index);
         view! {
-            <section class="theme" hidden=move || !has_matches(at)>
-                <h2 id=format!("theme-{at}") tabindex="-1">{title}</h2>
-                <ul class="cards">{move || rendered.get().then(|| list.iter().map(card).collect_view())}</ul>
+            <section class="theme" hidden=move || !has_matches(index)>
+                <h2 id=format!("theme-{index}") tabindex="-1">{title}</h2>
+                <ul class="cards">{move || rendered.get().then(|| headers.iter().map(card).collect_view())}</ul>
                 {(title == scenarios::HISTORY_THEME).then(|| view! { <ImportHistoryLink /> })}
             </section>
         }
     };
     view! {
         <section class="gallery" id="gallery" tabindex="-1" aria-label="Gallery">
-            <ul class="paths" data-role="paths">{scenarios::LEARNING_PATHS.iter().map(path).collect_view()}</ul>
+            <ul class="paths" data-role="paths">{scenarios::LEARNING_PATHS.iter().map(learning_path_card).collect_view()}</ul>
             <form class="seek" role="search" on:submit=move |event| {
                 event.prevent_default();
                 // Enter opens the first match.
@@ -127,7 +127,7 @@ fn Catalog(
                         level.set(LEVELS.iter().find(|level| level.1 == selected).map(|level| level.0));
                     }>
                     <option value="">"Any level"</option>
-                    {LEVELS.iter().map(|(_, word)| view! { <option value=*word>{*word}</option> }).collect_view()}
+                    {LEVELS.iter().map(|(_, label)| view! { <option value=*label>{*label}</option> }).collect_view()}
                 </select>
                 <select class="field" aria-label="Time to read" data-role="gallery-time"
                     on:change=move |event: Event| seconds.set(event_target_value(&event).parse().ok())>
@@ -140,9 +140,9 @@ fn Catalog(
                 {themes
                     .iter()
                     .enumerate()
-                    .map(|(at, (title, _))| view! {
-                        <button type="button" class="button small" hidden=move || !has_matches(at) on:click=move |_| focus_section(&format!("theme-{at}"))>
-                            {*title}<span class="quiet">{move || counts.with(|counts| counts[at].to_string())}</span>
+                    .map(|(index, (title, _))| view! {
+                        <button type="button" class="button small" hidden=move || !has_matches(index) on:click=move |_| focus_section(&format!("theme-{index}"))>
+                            {*title}<span class="quiet">{move || counts.with(|counts| counts[index].to_string())}</span>
                         </button>
                     })
                     .collect_view()}
@@ -150,7 +150,7 @@ fn Catalog(
             <ErrorBoundary fallback=|_| view! {
                 <p class="quiet previews-failed" role="status">"The previews could not be loaded. Every card still opens its scenario."</p>
             }>{move || previews.get().map(|loaded| loaded.map(drop))}</ErrorBoundary>
-            {themes.into_iter().enumerate().map(|(at, (title, list))| theme(at, title, list)).collect_view()}
+            {themes.into_iter().enumerate().map(|(index, (title, headers))| theme(index, title, headers)).collect_view()}
         </section>
     }
 }
@@ -164,8 +164,8 @@ fn first_match(filter: &GalleryFilter) -> Option<&'static Header> {
 /// Renders one theme per task to keep the page responsive.
 fn render_incrementally(rendered: RwSignal<usize>, total: usize) {
     let next = move || {
-        if let Some(before) = rendered.try_get_untracked().filter(|before| *before < total) {
-            rendered.set(before + 1);
+        if let Some(count) = rendered.try_get_untracked().filter(|count| *count < total) {
+            rendered.set(count + 1);
             render_incrementally(rendered, total);
         }
     };
@@ -178,17 +178,17 @@ const LEVELS: [(Level, &str); 3] = [
     (Level::Advanced, "Advanced"),
 ];
 
-fn path(path: &'static LearningPath) -> impl IntoView {
+fn learning_path_card(learning_path_card: &'static LearningPath) -> impl IntoView {
     let step = |name: &&'static str| {
         let title = scenarios::header(name).map_or(*name, |header| header.title);
         view! { <li><a href=url::gallery(name)>{title}</a></li> }
     };
     view! {
         <li class="path">
-            <h2>{path.title}</h2>
-            <p class="quiet">{format!("You will learn {}.", path.outcome)}</p>
-            <ol>{path.steps.iter().map(step).collect_view()}</ol>
-            {path.own_data_link.map(|(text, to)| view! { <p><a class="button small" data-role="path-own" href=format!("#{to}")>{text}</a></p> })}
+            <h2>{learning_path_card.title}</h2>
+            <p class="quiet">{format!("You will learn {}.", learning_path_card.outcome)}</p>
+            <ol>{learning_path_card.steps.iter().map(step).collect_view()}</ol>
+            {learning_path_card.own_data_link.map(|(text, route)| view! { <p><a class="button small" data-role="path-own" href=format!("#{route}")>{text}</a></p> })}
         </li>
     }
 }
@@ -222,7 +222,7 @@ fn Card(
 ) -> impl IntoView {
     let verdict = move || preview.get()?.verdict.as_ref();
     let (question, answer) =
-        header.summary.split_at(header.summary.find("? ").map_or(0, |at| at + 1));
+        header.summary.split_at(header.summary.find("? ").map_or(0, |index| index + 1));
     view! {
         <li class="card" data-scenario=header.name hidden=move || !filter.with(|filter| filter.matches(header))>
             <a class="card-link" href=url::gallery(header.name)>

@@ -56,7 +56,7 @@ pub fn Hero(
             lost: sum(|cluster| cluster.lost),
         }
     });
-    let up = player.watch_snapshot(|snapshot| {
+    let node_counts = player.watch_snapshot(|snapshot| {
         let storage: Vec<_> =
             snapshot.nodes.iter().filter(|node| node.role == Role::Storage).collect();
         let running = storage.iter().filter(|node| node.power == PowerState::Up).count();
@@ -64,12 +64,12 @@ pub fn Hero(
     });
     // Baseline for showing only the keys that the latest join moved.
     let moved_before = RwSignal::new(0);
-    let add = move |()| {
+    let add_node = move |()| {
         moved_before.set(totals.get_untracked().moved);
         player.inject(&format!("join {}", player.read(|session| session.next_node_name(None))));
         player.play();
     };
-    let down = player.watch_snapshot(|snapshot| {
+    let crashed_node = player.watch_snapshot(|snapshot| {
         snapshot
             .nodes
             .iter()
@@ -77,12 +77,15 @@ pub fn Hero(
             .map(|node| node.name.clone())
     });
     let crash_label = Memo::new(move |_| {
-        down.get().map_or_else(|| "Crash a node".to_owned(), |name| format!("Restart {name}"))
+        crashed_node
+            .get()
+            .map_or_else(|| "Crash a node".to_owned(), |name| format!("Restart {name}"))
     });
-    let crash_icon =
-        Memo::new(move |_| if down.get().is_some() { "restart" } else { "crash" }.to_owned());
+    let crash_icon = Memo::new(move |_| {
+        if crashed_node.get().is_some() { "restart" } else { "crash" }.to_owned()
+    });
     let crash = move |()| {
-        if let Some(name) = down.get_untracked() {
+        if let Some(name) = crashed_node.get_untracked() {
             player.inject(&format!("restart {name}"));
             player.play();
             return;
@@ -108,11 +111,11 @@ pub fn Hero(
         player.text.track();
         player.read(|session| format!("#{}", session.link()))
     };
-    let share_moved = move || {
+    let moved_fraction = move || {
         let KeyTotals { keys, moved, .. } = totals.get();
         if keys == 0 { 0.0 } else { moved.saturating_sub(moved_before.get()) as f64 / keys as f64 }
     };
-    let counted = |keys: u64| (unit::count(keys as f64), keys == 0);
+    let count_metric = |keys: u64| (unit::count(keys as f64), keys == 0);
     view! {
         <section class="hero" aria-label="A running example">
             <div class="hero-words">
@@ -123,7 +126,7 @@ pub fn Hero(
                      live."
                 </p>
                 <div class="button-row hero-buttons">
-                    <Button label="Add a node" icon="plus" class="main" data_role="hero-add" on_press=add />
+                    <Button label="Add a node" icon="plus" class="main" data_role="hero-add" on_press=add_node />
                     <Button label=crash_label icon=crash_icon data_role="hero-crash" on_press=crash />
                     <a class="button" href=link data-role="hero-open">
                         <Icon name="open" />
@@ -131,10 +134,10 @@ pub fn Hero(
                     </a>
                 </div>
                 <dl class="figures">
-                    <HeroMetric name="Nodes running" value=Memo::new(move |_| { let (up, all) = up.get(); (if up == all { up.to_string() } else { format!("{up} of {all}") }, all == 0) }) color_class="rest" />
-                    <HeroMetric name="Last join moved" value=Memo::new(move |_| (unit::percent(share_moved()), share_moved() == 0.0)) color_class="moved" />
-                    <HeroMetric name="Unavailable" value=Memo::new(move |_| counted(totals.get().unavailable)) color_class="waiting" />
-                    <HeroMetric name="Data loss" value=Memo::new(move |_| counted(totals.get().lost)) color_class="fault" />
+                    <HeroMetric name="Nodes running" value=Memo::new(move |_| { let (up, total) = node_counts.get(); (if up == total { up.to_string() } else { format!("{up} of {total}") }, total == 0) }) color_class="rest" />
+                    <HeroMetric name="Last join moved" value=Memo::new(move |_| (unit::percent(moved_fraction()), moved_fraction() == 0.0)) color_class="moved" />
+                    <HeroMetric name="Unavailable" value=Memo::new(move |_| count_metric(totals.get().unavailable)) color_class="waiting" />
+                    <HeroMetric name="Data loss" value=Memo::new(move |_| count_metric(totals.get().lost)) color_class="fault" />
                 </dl>
                 <p class="hero-clock quiet">
                     <button type="button" class="link" data-role="hero-play" on:click=move |_| player.toggle()>
@@ -146,7 +149,7 @@ pub fn Hero(
                 </p>
                 <nav class="hero-asked" aria-label="Common questions">
                     <h2>"Common questions"</h2>
-                    <ul>{QUESTIONS.map(|(question, to)| view! { <li><a href=to>{question}</a></li> }).into_iter().collect_view()}</ul>
+                    <ul>{QUESTIONS.map(|(question, route)| view! { <li><a href=route>{question}</a></li> }).into_iter().collect_view()}</ul>
                 </nav>
             </div>
             <div class="hero-stage">

@@ -15,7 +15,7 @@ use crate::lab::results::Results;
 use crate::lab::seed_variance::SeedVariance;
 use crate::lab::stage::{HaltNotice, SimulationProgress, Stage};
 use crate::lab::timeline::Timeline;
-use crate::lab::transport::{RunUntil, PlaybackControls};
+use crate::lab::transport::{PlaybackControls, RunUntil};
 use crate::panels::caption::{Caption, CaptionSteps};
 use crate::panels::files::{KeyImportPanel, MissingFilePrompt};
 use crate::panels::history::HistoryView;
@@ -33,18 +33,18 @@ use shardlab_ui::player::session::{MarkerView, Outcome, Session};
 use shardlab_ui::player::{Player, StageMode, speed};
 use shardlab_ui::url::{self, UrlState};
 use shardlab_ui::widgets::button::Button;
+use shardlab_ui::widgets::collapsible::Collapsible;
+use shardlab_ui::widgets::deferred::Deferred;
 use shardlab_ui::widgets::focus::focus;
-use shardlab_ui::widgets::fold::Collapsible;
 use shardlab_ui::widgets::icon::{Icon, Wordmark};
-use shardlab_ui::widgets::keys::ShortcutHelp;
-use shardlab_ui::widgets::later::Deferred;
+use shardlab_ui::widgets::keyboard::ShortcutHelp;
 use shardlab_ui::widgets::live_region::LiveRegion;
 use shardlab_ui::widgets::media::use_media_query;
 use shardlab_ui::widgets::menu::Menu;
 use shardlab_ui::widgets::notice::{Notice, NoticeBar, NoticeLevel};
+use shardlab_ui::widgets::preferences::use_stored;
 use shardlab_ui::widgets::seed::NewSeed;
-use shardlab_ui::widgets::split::{PanelWidth, Splitter};
-use shardlab_ui::widgets::store::use_stored;
+use shardlab_ui::widgets::splitter::{PanelWidth, Splitter};
 use shardlab_ui::widgets::tabs::Tabs;
 use shardlab_ui::widgets::theme::ThemeSwitch;
 
@@ -63,16 +63,16 @@ pub fn Lab(
     embed: bool,
 ) -> impl IntoView {
     let notice = RwSignal::new(initial_notice);
-    let keys_open = RwSignal::new(false);
+    let help_open = RwSignal::new(false);
     let script_width = PanelWidth::stored("width.script", 360.0, SCRIPT_WIDTHS);
     let inspector_width = PanelWidth::stored("width.inspector", 340.0, INSPECTOR_WIDTHS);
     // On medium screens the results view starts with the side panels closed, unless a preference is
     // stored.
     let width = window().inner_width().ok().and_then(|it| it.as_f64()).unwrap_or_default();
-    let is_tight =
+    let starts_collapsed =
         player.stage_mode.get_untracked() == StageMode::Results && (801.0..1200.0).contains(&width);
-    let (script_open, toggle_script) = use_side_panel("open.script", !is_tight);
-    let (inspector_open, toggle_inspector) = use_side_panel("open.inspector", !is_tight);
+    let (script_open, toggle_script) = use_side_panel("open.script", !starts_collapsed);
+    let (inspector_open, toggle_inspector) = use_side_panel("open.inspector", !starts_collapsed);
     // A phone's header has no room for the seed button, which moves under the script.
     let is_phone = use_media_query("(max-width: 600px)");
     let seed = player.watch_text(|session| session.scenario().seed);
@@ -87,7 +87,7 @@ pub fn Lab(
         RwSignal::new(player.read(|session| default_series(player.labs, session)));
     let header = player.watch_text(|session| (session.title(), session.summary()));
     let share = move || {
-        let url_state = address_of(player, false);
+        let url_state = url_state_of(player, false);
         let text = url::absolute(&url_state);
         url::replace(&url_state);
         if export::copy_to_clipboard(&text) {
@@ -99,7 +99,10 @@ pub fn Lab(
                 ),
             )));
         } else {
-            notice.set(Some(Notice::new(NoticeLevel::Info, "The browser blocked copying. Copy the link from the address bar.")));
+            notice.set(Some(Notice::new(
+                NoticeLevel::Info,
+                "The browser blocked copying. Copy the link from the address bar.",
+            )));
         }
     };
     let focus_editor = move || {
@@ -116,10 +119,10 @@ pub fn Lab(
             Some(PageCommand::ToggleMessages) => toggle_mode(StageMode::Messages),
             Some(PageCommand::ToggleHistory) => toggle_mode(StageMode::History),
             Some(PageCommand::ToggleResults) => toggle_mode(StageMode::Results),
-            Some(PageCommand::ToggleHelp) => keys_open.update(|open| *open = !*open),
+            Some(PageCommand::ToggleHelp) => help_open.update(|open| *open = !*open),
             Some(PageCommand::Share) => share(),
             Some(PageCommand::Close) => {
-                keys_open.set(false);
+                help_open.set(false);
                 notice.set(None);
             }
             Some(PageCommand::FocusEditor) => {
@@ -157,14 +160,16 @@ pub fn Lab(
         }
         let hidden_from = hidden_from.get();
         player.read(|session| {
-            let verdicts = session.verdicts().into_iter().map(|it| mask_unrevealed(it, hidden_from));
-            let passed = summary(&verdicts.collect::<Vec<_>>(), session.truncated().is_some());
+            let verdicts =
+                session.verdicts().into_iter().map(|it| mask_unrevealed(it, hidden_from));
+            let verdict_summary =
+                summary(&verdicts.collect::<Vec<_>>(), session.truncated().is_some());
             // Lines with errors are not checked, so the count alone would mislead.
             let has_errors = session.diagnostics().iter().any(|diagnostic| !diagnostic.is_warning);
-            if has_errors && !passed.is_empty() {
-                format!("{passed}, scenario has errors")
+            if has_errors && !verdict_summary.is_empty() {
+                format!("{verdict_summary}, scenario has errors")
             } else {
-                passed
+                verdict_summary
             }
         })
     });
@@ -174,7 +179,7 @@ pub fn Lab(
     });
     let narration = narration(player);
     let captions_hidden = RwSignal::new(false);
-    let on_take_over = move |()| {
+    let on_edit_from_here = move |()| {
         notice.set(Some(Notice::new(
             NoticeLevel::Info,
             "Statements scheduled after this time were removed. Undo restores them.",
@@ -189,22 +194,22 @@ pub fn Lab(
         active.by_ref().next().is_none()
             || player.labs.used_by(session).any(|lab_ui| lab_ui.supports_key_lookup)
     });
-    let logged = player.watch_text(move |session| {
+    let has_live_metrics = player.watch_text(move |session| {
         player.labs.used_by(session).any(|lab_ui| lab_ui.has_live_metrics)
     });
     let has_machines = player.watch_text(|session| {
         let mut stores = session.scenario().stores();
         stores.any(|spec| spec.kind.lab().has_machines)
     });
-    let captioned = player.watch_text(Session::has_captions);
+    let has_captions = player.watch_text(Session::has_captions);
     let panel_view = move |panel: &'static Panel| {
         view! { <Collapsible name=panel.name title=panel.title open=panel.open>{(panel.view)(player, notice)}</Collapsible> }
     };
     // Keyed by name, so a panel keeps its state while its lab is in use.
     let panels = move |panels_of: fn(&LabUi) -> &'static [Panel]| {
         let active = player.watch_text(move |session| {
-            let named = player.labs.used_by(session).flat_map(panels_of).map(|panel| panel.name);
-            named.collect::<Vec<&'static str>>()
+            let names = player.labs.used_by(session).flat_map(panels_of).map(|panel| panel.name);
+            names.collect::<Vec<&'static str>>()
         });
         let panel = move |name: &'static str| {
             player.labs.views.iter().copied().flat_map(panels_of).find(|panel| panel.name == name)
@@ -215,9 +220,9 @@ pub fn Lab(
         <div
             class="lab"
             class:embed=embed
-            class:logged=move || logged.get()
+            class:logged=move || has_live_metrics.get()
             class:papered=move || !has_machines.get()
-            class:captioned=move || captioned.get()
+            class:captioned=move || has_captions.get()
             class:no-script=move || !script_open.get()
             class:no-inspector=move || !inspector_open.get()
             data-tab=move || tab.get()
@@ -245,7 +250,7 @@ pub fn Lab(
                         <Button label="Toggle inspector" icon="panel" icon_only=true class="plain only-wide" data_role="fold-inspector"
                             pressed=inspector_open on_press=toggle_inspector />
                         <Button label="Keyboard shortcuts" icon="keys" icon_only=true class="plain only-wide" shortcut="?" data_role="show-keys"
-                            on_press=move |()| keys_open.update(|open| *open = !*open) />
+                            on_press=move |()| help_open.update(|open| *open = !*open) />
                         <ThemeSwitch />
                         <Button label="Share" icon="share" class="main" shortcut="S" data_role="share" on_press=move |()| share() />
                     </div>
@@ -290,7 +295,7 @@ pub fn Lab(
                         <StageSwitch player=player has_machines=has_machines />
                     </div>
                     <Caption player=player hidden=captions_hidden />
-                    <CaptionSteps player=player hidden=captions_hidden on_edit_from_here=on_take_over />
+                    <CaptionSteps player=player hidden=captions_hidden on_edit_from_here=on_edit_from_here />
                     <MissingFilePrompt player=player notice=notice />
                 </section>
                 <Show when=move || !embed>
@@ -330,12 +335,12 @@ pub fn Lab(
                 /></nav>
             </Show>
             <Show when=move || embed>
-                <header><h1 class="hidden-words">{move || header.get().0}</h1><a class="embed-open" target="_blank" rel="noopener" href=move || { player.clock.track(); url::absolute(&UrlState { embed: false, ..address_of(player, false) }) }>
+                <header><h1 class="hidden-words">{move || header.get().0}</h1><a class="embed-open" target="_blank" rel="noopener" href=move || { player.clock.track(); url::absolute(&UrlState { embed: false, ..url_state_of(player, false) }) }>
                     <Icon name="open" />
                     "Shardlab"
                 </a></header>
             </Show>
-            <ShortcutHelp open=keys_open shortcuts=shortcuts::help_entries() />
+            <ShortcutHelp open=help_open shortcuts=shortcuts::help_entries() />
             <LiveRegion announcement=narration />
         </div>
     }
@@ -413,7 +418,7 @@ fn Exports(player: Player, notice: RwSignal<Option<Notice>>) -> impl IntoView {
         <Button label="Image as SVG" on_press=move |()| export::download_svg(export::capture_stage(|stage| player.labs.overlay_svg(stage)).as_ref(), "") />
         <Button label="Image as PNG" on_press=move |()| export::download_png(export::capture_stage(|stage| player.labs.overlay_svg(stage)).as_ref(), "") />
         <Button label="Embed code" on_press=move |()| {
-            let embed_url = url::absolute(&address_of(player, true));
+            let embed_url = url::absolute(&url_state_of(player, true));
             let code = format!("<iframe src=\"{embed_url}\" width=\"800\" height=\"560\" title=\"Shardlab\"></iframe>");
             notice.set(Some(if export::copy_to_clipboard(&code) {
                 Notice::new(NoticeLevel::Success, "Embed code copied to the clipboard.")
@@ -427,10 +432,10 @@ fn Exports(player: Player, notice: RwSignal<Option<Notice>>) -> impl IntoView {
 
 /// The URL state of the current view.
 #[must_use]
-pub fn address_of(player: Player, embed: bool) -> UrlState {
+pub fn url_state_of(player: Player, embed: bool) -> UrlState {
     UrlState {
-        link: player.read(Session::link),
-        at: Some(player.read(Session::seek_target).0),
+        encoded_scenario: player.read(Session::link),
+        time_micros: Some(player.read(Session::seek_target).0),
         selection: player.selection.get_untracked(),
         stage_mode: Some(player.stage_mode.get_untracked())
             .filter(|mode| *mode != player.read(StageMode::default_for)),
@@ -451,7 +456,7 @@ fn narration(player: Player) -> Memo<String> {
             };
             [
                 newest(&lanes.faults),
-                newest(&lanes.notes),
+                newest(&lanes.protocol_events),
                 newest(&lanes.captions),
                 latest_verdict(&lanes.verdicts, now),
             ]
@@ -468,12 +473,16 @@ fn latest_verdict(verdicts: &[(MarkerView, Outcome)], now: u64) -> Option<(u64, 
     let past = || verdicts.iter().filter(move |(mark, _)| mark.at.0 <= now);
     let at = past().map(|(mark, _)| mark.at.0).max()?;
     let latest: Vec<_> = past().filter(|(mark, _)| mark.at.0 == at).collect();
-    let passed =
-        latest.iter().filter(|(_, it)| matches!(it, Outcome::Held | Outcome::Caught)).count();
+    let passed = latest
+        .iter()
+        .filter(|(_, it)| matches!(it, Outcome::Held | Outcome::ExpectedViolation))
+        .count();
     Some((
         at,
         match latest.as_slice() {
-            [(mark, Outcome::Held | Outcome::Caught)] => format!("as expected, {}", mark.text),
+            [(mark, Outcome::Held | Outcome::ExpectedViolation)] => {
+                format!("as expected, {}", mark.text)
+            }
             [(mark, Outcome::Failed)] => format!("expectation failed: {}", mark.text),
             many => format!("{passed} of {} expectations hold", many.len()),
         },
@@ -487,7 +496,7 @@ pub fn open(labs: &'static Labs, text: &str, url_state: &UrlState) -> Player {
     let end = player.read(|session| session.end().0);
     player.speed.set(speed::for_duration(end, TARGET_PLAYBACK_SECONDS));
     shardlab_ui::shell::save_scenario(text);
-    if let Some(at) = url_state.at {
+    if let Some(at) = url_state.time_micros {
         player.seek(at);
     }
     player.selection.set(url_state.selection.clone());

@@ -65,9 +65,9 @@ async fn fetch() -> Result<Vec<Preview>, JsValue> {
 pub(super) fn Picture(preview: Signal<Option<&'static Preview>>) -> impl IntoView {
     let node = NodeRef::<html::Div>::new();
     let visible = use_visibility(node);
-    let seen = Memo::new(move |seen| seen == Some(&true) || visible.get());
+    let was_visible = Memo::new(move |was_visible| was_visible == Some(&true) || visible.get());
     Effect::new(move || {
-        if seen.get()
+        if was_visible.get()
             && let Some((element, preview)) = node.get().zip(preview.get())
         {
             element.set_inner_html(&preview.picture);

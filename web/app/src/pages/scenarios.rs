@@ -114,11 +114,11 @@ pub const LEARNING_PATHS: [LearningPath; 3] = [
 #[must_use]
 pub fn next_on_path(title: &str) -> Option<&'static Header> {
     let current = HEADERS.iter().find(|header| header.title == title)?.name;
-    let steps = LEARNING_PATHS.iter().find_map(|path| {
-        let at = path.steps.iter().position(|step| *step == current)?;
-        path.steps.get(at + 1)
+    let next_name = LEARNING_PATHS.iter().find_map(|path| {
+        let index = path.steps.iter().position(|step| *step == current)?;
+        path.steps.get(index + 1)
     });
-    steps.and_then(|name| header(name))
+    next_name.and_then(|name| header(name))
 }
 
 /// The source of a scenario; empty if the name is unknown.
@@ -149,8 +149,8 @@ impl Header {
     /// Derived from the tags.
     #[must_use]
     pub fn level(&self) -> Level {
-        let has = |tag| self.tags().any(|one| one == tag);
-        match (has("basics"), has("advanced") || has("bug")) {
+        let has_tag = |tag| self.tags().any(|candidate| candidate == tag);
+        match (has_tag("basics"), has_tag("advanced") || has_tag("bug")) {
             (true, _) => Level::Basics,
             (_, true) => Level::Advanced,
             _ => Level::Intermediate,
@@ -203,11 +203,11 @@ const STOP_WORDS: &str = " a an and are data do does from happens how i in is it
 
 /// Whether `text` contains the word or its synonym. A number means "growth", as in `8 to 9`.
 fn matches_term(text: &str, word: &str) -> bool {
-    let known = SYNONYMS.iter().find(|(aliases, _)| aliases.split(' ').any(|one| one == word));
-    let synonym = if word.parse::<u32>().is_ok() { Some("growth") } else { known.map(|it| it.1) };
+    let entry = SYNONYMS.iter().find(|(aliases, _)| aliases.split(' ').any(|alias| alias == word));
+    let synonym = if word.parse::<u32>().is_ok() { Some("growth") } else { entry.map(|it| it.1) };
     // Strip a plural suffix.
-    let one = word.strip_suffix('s').filter(|one| one.len() > 3).unwrap_or(word);
-    text.contains(one) || synonym.is_some_and(|synonym| text.contains(synonym))
+    let singular = word.strip_suffix('s').filter(|singular| singular.len() > 3).unwrap_or(word);
+    text.contains(singular) || synonym.is_some_and(|synonym| text.contains(synonym))
 }
 
 /// Maximum duration in seconds, and its label.
@@ -270,7 +270,7 @@ pub fn themes() -> Vec<(&'static str, Vec<&'static Header>)> {
         themes[header.theme()].1.push(header);
     }
     for (_, list) in &mut themes {
-        let rank = |name: &str| FEATURED.iter().position(|first| *first == name);
+        let rank = |name: &str| FEATURED.iter().position(|featured| *featured == name);
         let index = |header: &&Header| rank(header.name).unwrap_or(FEATURED.len());
         list.sort_by_key(index);
     }
@@ -296,10 +296,15 @@ mod tests {
     #[cfg(not(target_arch = "wasm32"))]
     fn embedded_sources_match_files() {
         for Header { name, .. } in HEADERS {
-            let labs = std::fs::read_dir("../../static/scenarios").expect("the gallery should be readable").flatten();
+            let labs = std::fs::read_dir("../../static/scenarios")
+                .expect("the gallery should be readable")
+                .flatten();
             let mut files = labs.map(|lab| lab.path().join(format!("{name}.lab")));
             let file = files.find(|file| file.exists()).expect("the scenario file should exist");
-            assert_eq!(source_of(name), std::fs::read_to_string(file).expect("the file should be readable"));
+            assert_eq!(
+                source_of(name),
+                std::fs::read_to_string(file).expect("the file should be readable")
+            );
         }
     }
 
@@ -308,8 +313,8 @@ mod tests {
         let shown: usize = themes().iter().map(|theme| theme.1.len()).sum();
         assert_eq!(shown, HEADERS.len());
         assert!(HEADERS.iter().all(|header| source_of(header.name).contains(header.title)));
-        for first in FEATURED {
-            assert!(header(first).is_some(), "featured scenario {first} does not exist");
+        for name in FEATURED {
+            assert!(header(name).is_some(), "featured scenario {name} does not exist");
         }
     }
 
@@ -333,15 +338,15 @@ mod tests {
 
     #[test]
     fn filters_by_query_level_and_duration() {
-        let found =
+        let match_count =
             |filter: GalleryFilter| HEADERS.iter().filter(|header| filter.matches(header)).count();
         let query = |query: &str| {
-            found(GalleryFilter { query: query.to_owned(), ..GalleryFilter::default() })
+            match_count(GalleryFilter { query: query.to_owned(), ..GalleryFilter::default() })
         };
         assert_eq!(query(""), HEADERS.len());
         assert!(query("LEASE clock") > 0 && query("lease clock") < query("lease"));
         assert_eq!(query("no such thing"), 0);
-        for natural in [
+        for phrase in [
             "p99",
             "drift",
             "8 to 9",
@@ -354,18 +359,26 @@ mod tests {
             "what happens to p99 when a node is slow?",
             "how much data moves from 8 to 9 shards?",
         ] {
-            let count = query(natural);
-            assert!(count > 0 && count < HEADERS.len() / 2, "{natural}: {count}");
+            let count = query(phrase);
+            assert!(count > 0 && count < HEADERS.len() / 2, "{phrase}: {count}");
         }
         // A prefix matches at least as much as the whole word.
         assert!(query("lea") >= query("lease"));
-        let levels = [Level::Basics, Level::Intermediate, Level::Advanced]
-            .map(|level| found(GalleryFilter { level: Some(level), ..GalleryFilter::default() }));
+        let levels = [Level::Basics, Level::Intermediate, Level::Advanced].map(|level| {
+            match_count(GalleryFilter { level: Some(level), ..GalleryFilter::default() })
+        });
         assert!(levels.iter().all(|count| *count >= 15), "{levels:?}");
         assert_eq!(levels.iter().sum::<usize>(), HEADERS.len());
-        let short = DURATION_FILTERS
-            .map(|it| found(GalleryFilter { seconds: Some(it.0), ..GalleryFilter::default() }));
-        assert!((15..HEADERS.len() / 2).contains(&short[0]), "matches per duration filter: {short:?}");
-        assert!(short[0] < short[1] && short[1] < HEADERS.len(), "matches per duration filter: {short:?}");
+        let counts = DURATION_FILTERS.map(|it| {
+            match_count(GalleryFilter { seconds: Some(it.0), ..GalleryFilter::default() })
+        });
+        assert!(
+            (15..HEADERS.len() / 2).contains(&counts[0]),
+            "matches per duration filter: {counts:?}"
+        );
+        assert!(
+            counts[0] < counts[1] && counts[1] < HEADERS.len(),
+            "matches per duration filter: {counts:?}"
+        );
     }
 }

@@ -139,7 +139,7 @@ pub fn handle_key(player: Player, event: &KeyboardEvent) -> Option<PageCommand> 
 /// Seeks to the next or previous fault, annotation or caption.
 fn jump_to_marker(player: Player, now: u64, forward: bool) {
     let target = player.lanes.with_untracked(|lanes| {
-        let marks = lanes.faults.iter().chain(&lanes.notes).chain(&lanes.captions);
+        let marks = lanes.faults.iter().chain(&lanes.protocol_events).chain(&lanes.captions);
         let times = marks.map(|mark| mark.at.0);
         if forward {
             times.filter(|at| *at > now).min()
@@ -168,13 +168,13 @@ fn act_on_selected(player: Player, statement: impl Fn(&str) -> String) {
 }
 
 fn toggle_crash(player: Player) {
-    let down = |name: &str| {
+    let is_down = |name: &str| {
         player.snapshot.with_untracked(|snapshot| {
             snapshot.nodes.iter().any(|node| node.name == name && node.power == PowerState::Down)
         })
     };
     act_on_selected(player, |name| {
-        if down(name) { format!("restart {name}") } else { format!("crash {name}") }
+        if is_down(name) { format!("restart {name}") } else { format!("crash {name}") }
     });
 }
 

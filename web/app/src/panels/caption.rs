@@ -49,41 +49,40 @@ pub fn CaptionSteps(
     #[prop(into)]
     on_edit_from_here: Callback<()>,
 ) -> impl IntoView {
-    let all = Memo::new(move |_| player.lanes.with(|lanes| caption_times(&lanes.captions)));
-    let done = Memo::new(move |_| {
+    let times = Memo::new(move |_| player.lanes.with(|lanes| caption_times(&lanes.captions)));
+    let steps_reached = Memo::new(move |_| {
         let now = player.clock.get();
-        all.with(|all| all.partition_point(|at| *at <= now))
+        times.with(|times| times.partition_point(|at| *at <= now))
     });
-    let count = move || all.with(Vec::len);
+    let count = move || times.with(Vec::len);
     let ended = Memo::new(move |_| player.clock.get() >= player.read(|session| session.end().0));
-    let position = move || match done.get() {
+    let position = move || match steps_reached.get() {
         0 if count() == 1 => "1 step".to_owned(),
         0 => format!("{} steps", count()),
-        done if done == count() && ended.get() => "The end".to_owned(),
-        done => format!("{done} of {}", count()),
+        steps_reached if steps_reached == count() && ended.get() => "The end".to_owned(),
+        steps_reached => format!("{steps_reached} of {}", count()),
     };
-    let take_over = move |()| {
+    let edit_from_here = move |()| {
         player.pause();
         player.drop_future_statements();
         on_edit_from_here.run(());
     };
-    let toggle_label = Memo::new(move |_| {
-        if hidden.get() { "Show captions" } else { "Hide captions" }.to_owned()
-    });
-    let at_end = Memo::new(move |_| done.get() == count() && ended.get());
+    let toggle_label =
+        Memo::new(move |_| if hidden.get() { "Show captions" } else { "Hide captions" }.to_owned());
+    let at_end = Memo::new(move |_| steps_reached.get() == count() && ended.get());
     let at_start = Memo::new(move |_| {
         player.clock.get() == 0
-            || all.with(|all| all.first().is_none_or(|at| player.clock.get() <= *at))
+            || times.with(|times| times.first().is_none_or(|at| player.clock.get() <= *at))
     });
     view! {
-        <Show when=move || all.with(|all| !all.is_empty())>
+        <Show when=move || times.with(|times| !times.is_empty())>
             <div class="steps" role="group" aria-label="Caption steps" data-role="steps">
                 <Button label="Previous step" icon="back" icon_only=true class="plain small" shortcut="<" data_role="step-previous"
                     disabled=at_start on_press=move |()| { step(player, false); } />
                 <span class="steps-place" data-role="steps-place" class:quiet=move || hidden.get()>{position}</span>
                 <Button label="Next step" icon="next" icon_only=true class="plain small" shortcut=">" data_role="step-next"
                     disabled=at_end on_press=move |()| { step(player, true); } />
-                <Button label="Edit from here" icon="branch" class="plain small" data_role="take-over" on_press=take_over />
+                <Button label="Edit from here" icon="branch" class="plain small" data_role="take-over" on_press=edit_from_here />
                 <Button label=toggle_label class="plain small" data_role="hide-steps" on_press=move |()| hidden.update(|hidden| *hidden = !*hidden) />
             </div>
         </Show>

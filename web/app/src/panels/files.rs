@@ -23,7 +23,7 @@ const MAX_PASTED_BYTES: usize = 60_000;
 
 thread_local! {
     /// The shard key advisor's table, retained so that the lab need not ask for it again.
-    pub static TABLE: RefCell<Option<File>> = const { RefCell::new(None) };
+    pub static ADVISOR_TABLE: RefCell<Option<File>> = const { RefCell::new(None) };
 }
 
 #[derive(Clone, Copy)]
@@ -57,41 +57,38 @@ impl KeyImport {
         self.generation.get_value()
     }
 
-    fn report(self, tone: NoticeLevel, text: String) {
+    fn report(self, level: NoticeLevel, text: String) {
         // A read may outlive the panel.
         self.status.try_set(String::new());
-        self.notice.try_set(Some(Notice::new(tone, text)));
+        self.notice.try_set(Some(Notice::new(level, text)));
     }
 
     /// Reads the file's header. A single-column file is imported immediately.
     fn open_file(self, file: File) {
         self.columns.set(Vec::new());
         if file.size() == 0.0 {
-            return self.report(
-                NoticeLevel::Error,
-                format!("{} is empty.", file.name()),
-            );
+            return self.report(NoticeLevel::Error, format!("{} is empty.", file.name()));
         }
         spawn_local(async move {
-            let Some(first) = read_chunk(&file, 0.0, 65_536.0).await else {
-                return self.report(
-                    NoticeLevel::Error,
-                    format!("Could not read {}.", file.name()),
-                );
+            let Some(prefix) = read_chunk(&file, 0.0, 65_536.0).await else {
+                return self.report(NoticeLevel::Error, format!("Could not read {}.", file.name()));
             };
             if self.file.is_disposed() {
                 return;
             }
-            if looks_binary(&first) {
+            if looks_binary(&prefix) {
                 return self.report(
                     NoticeLevel::Error,
-                    format!("{} is not a text file. Save it as UTF-8 CSV or plain text.", file.name()),
+                    format!(
+                        "{} is not a text file. Save it as UTF-8 CSV or plain text.",
+                        file.name()
+                    ),
                 );
             }
-            let columns = csv::headers(&first);
+            let columns = csv::headers(&prefix);
             // Use the column that the scenario names, if the file has it.
             let selector = self.player.read(|session| session.requested_column(&file.name()));
-            let selector = selector.filter(|column| !lacks_column(&first, column));
+            let selector = selector.filter(|column| !lacks_column(&prefix, column));
             let has_multiple = columns.len() > 1;
             self.file.set_value(Some(file));
             // Keep offering the columns, so that the user can switch.
@@ -115,25 +112,25 @@ impl KeyImport {
             if selector.parse::<usize>().is_err() {
                 csv::push_row(&mut keys, [&selector]);
             }
-            let (mut at, mut count, mut non_utf8) = (0.0, 0_usize, 0_usize);
+            let (mut offset, mut count, mut non_utf8) = (0.0, 0_usize, 0_usize);
             let mut column = None;
-            while at < file.size() && count < MAX_FILE_KEYS {
-                let Some(chunk) = read_chunk(&file, at, at + CHUNK_BYTES).await else {
+            while offset < file.size() && count < MAX_FILE_KEYS {
+                let Some(chunk) = read_chunk(&file, offset, offset + CHUNK_BYTES).await else {
                     return self.report(
                         NoticeLevel::Error,
-                        format!("Could not read {name} beyond {}.", unit::bytes(at)),
+                        format!("Could not read {name} beyond {}.", unit::bytes(offset)),
                     );
                 };
                 // The panel was closed or another file was selected.
                 if self.generation.try_get_value() != Some(generation) {
                     return;
                 }
-                at += CHUNK_BYTES;
+                offset += CHUNK_BYTES;
                 let column =
                     column.get_or_insert_with(|| csv::ColumnReader::new(&chunk, &selector));
                 let mut rest = &chunk[..];
                 while count < MAX_FILE_KEYS
-                    && let Some(cell) = column.next(&mut rest, at >= file.size())
+                    && let Some(cell) = column.next(&mut rest, offset >= file.size())
                 {
                     non_utf8 += usize::from(std::str::from_utf8(cell).is_err());
                     csv::push_row(
@@ -153,7 +150,7 @@ impl KeyImport {
                 }
                 self.status.set(format!(
                     "Reading {name}: {} of {}, {} keys",
-                    unit::bytes(at.min(file.size())),
+                    unit::bytes(offset.min(file.size())),
                     unit::bytes(file.size()),
                     unit::with_commas(count as u64)
                 ));
@@ -195,7 +192,7 @@ impl KeyImport {
             attach_file(self.player, &name, &keys);
             let configured = self.player.read(|session| session.requested_column(&name));
             if configured.as_ref() != Some(&selector) {
-                self.player.rewrite(&Edit::LoadFile(&name, &selector));
+                self.player.rewrite(&Edit::LoadFile { file: &name, column: &selector });
             }
             self.report(
                 if multiline_row.is_some() { NoticeLevel::Error } else { NoticeLevel::Success },
@@ -207,7 +204,7 @@ impl KeyImport {
 
 /// Attaches a file to the session and seeks back to the current time.
 fn attach_file(player: Player, name: &str, bytes: &[u8]) {
-    player.change(|session| {
+    player.mutate(|session| {
         let now = session.seek_target();
         session.add_file(name, bytes);
         session.seek(now);
@@ -234,9 +231,10 @@ pub async fn read_chunk(file: &File, from: f64, to: f64) -> Option<Vec<u8>> {
 
 /// Writes a file to browser storage, or reads it if `bytes` is null.
 async fn file_store(name: &str, bytes: &JsValue) -> Option<Vec<u8>> {
-    let call = js_sys::Reflect::get(&js_sys::global(), &JsValue::from_str("shardlabFile")).ok()?;
-    let call: js_sys::Function = call.dyn_into().ok()?;
-    let promise = call.call2(&JsValue::NULL, &JsValue::from_str(name), bytes).ok()?;
+    let function =
+        js_sys::Reflect::get(&js_sys::global(), &JsValue::from_str("shardlabFile")).ok()?;
+    let function: js_sys::Function = function.dyn_into().ok()?;
+    let promise = function.call2(&JsValue::NULL, &JsValue::from_str(name), bytes).ok()?;
     let found = JsFuture::from(promise.dyn_into::<js_sys::Promise>().ok()?).await.ok()?;
     found.is_object().then(|| js_sys::Uint8Array::new(&found).to_vec())
 }
@@ -269,20 +267,20 @@ fn ReadProgress(import: KeyImport) -> impl IntoView {
     view! {
         <p role="status" data-role="reading">{move || import.status.get()}</p>
         <Show when=move || import.status.with(|status| !status.is_empty())>
-            <div class="Cancel"><Button label="Stop reading" class="small" data_role="stop-reading" on_press=move |()| { import.stop(); } /></div>
+            <div class="button-row"><Button label="Cancel" class="small" data_role="stop-reading" on_press=move |()| { import.stop(); } /></div>
         </Show>
         {move || {
             let columns = import.columns.get();
             (!columns.is_empty()).then(|| view! {
                 <p>"Which column has the keys?"</p>
                 <div class="button-row" data-role="columns">
-                    {columns.into_iter().enumerate().map(|(at, name)| {
+                    {columns.into_iter().enumerate().map(|(index, name)| {
                         // A numeric heading would be mistaken for a column position.
                         let by_name = !name.is_empty() && name.parse::<usize>().is_err() && !name.contains('"');
-                        let selector = if by_name { name.clone() } else { (at + 1).to_string() };
-                        let label = if by_name { name } else { format!("Column {}", at + 1) };
-                        let (file, own) = (import.file.get_value().map(|it| it.name()).unwrap_or_default(), selector.clone());
-                        let pressed = import.player.watch_text(move |session| session.requested_column(&file).as_ref() == Some(&own));
+                        let selector = if by_name { name.clone() } else { (index + 1).to_string() };
+                        let label = if by_name { name } else { format!("Column {}", index + 1) };
+                        let (file, own_selector) = (import.file.get_value().map(|it| it.name()).unwrap_or_default(), selector.clone());
+                        let pressed = import.player.watch_text(move |session| session.requested_column(&file).as_ref() == Some(&own_selector));
                         view! { <Button label=label class="small" pressed=pressed on_press=move |()| import.read_column(selector.clone()) /> }
                     }).collect_view()}
                 </div>
@@ -351,23 +349,19 @@ pub fn KeyImportPanel(player: Player, notice: RwSignal<Option<Notice>>) -> impl 
 }
 
 /// Files that are absent or lack the required column. Only the imported column of a file is stored.
-fn missing(session: &Session) -> Vec<String> {
+fn missing_inputs(session: &Session) -> Vec<String> {
     let mut names = session.missing_files();
     names.extend(session.missing_columns().into_iter().map(|(name, _)| name));
     names
 }
 
 fn missing_reason(session: &Session, name: &str) -> String {
-    let is_there = !session.missing_files().iter().any(|missing| missing == name);
-    match session.requested_column(name).filter(|_| is_there) {
+    let is_attached = !session.missing_files().iter().any(|missing| missing == name);
+    match session.requested_column(name).filter(|_| is_attached) {
         Some(column) => {
-            format!(
-                "Column {column} of {name} has not been imported. Choose the file again."
-            )
+            format!("Column {column} of {name} has not been imported. Choose the file again.")
         }
-        None => format!(
-            "This scenario loads keys from {name}, which is not included in the link."
-        ),
+        None => format!("This scenario loads keys from {name}, which is not included in the link."),
     }
 }
 
@@ -377,12 +371,12 @@ pub fn MissingFilePrompt(player: Player, notice: RwSignal<Option<Notice>>) -> im
     let import = KeyImport::new(player, notice);
     let missing = Memo::new(move |_| {
         player.revision.track();
-        player.read(missing)
+        player.read(missing_inputs)
     });
     // Try the advisor's table and browser storage first.
     Effect::new(move || {
         for name in missing.get() {
-            let table = TABLE.with_borrow(Clone::clone).filter(|file| file.name() == name);
+            let table = ADVISOR_TABLE.with_borrow(Clone::clone).filter(|file| file.name() == name);
             if let Some(table) = table {
                 import.open_file(table);
                 continue;
@@ -425,10 +419,10 @@ mod tests {
     fn changing_column_requests_file_again() {
         let mut session =
             Session::open(LABS, "place jump, 4 nodes\nload file \"t.csv\" column \"id\"\n");
-        assert_eq!(missing(&session), ["t.csv"]);
+        assert_eq!(missing_inputs(&session), ["t.csv"]);
         session.add_file("t.csv", b"id\n1\n2\n");
-        assert!(missing(&session).is_empty());
+        assert!(missing_inputs(&session).is_empty());
         session.edit(&session.text().replace("\"id\"", "\"user\""));
-        assert_eq!(missing(&session), ["t.csv"]);
+        assert_eq!(missing_inputs(&session), ["t.csv"]);
     }
 }

@@ -31,8 +31,8 @@ fn lookup_section(lookup: KeyLookupView) -> impl IntoView {
     let is_cluster = lookup.cluster.is_some();
     let row = |label: String, value: String| view! { <div><dt>{label}</dt><dd>{value}</dd></div> };
     view! {
-        <section class="where-one" data-role="where-one" data-rule=lookup.rule.clone() data-owner=lookup.owner.clone()>
-            <h3>{lookup.rule.clone()}</h3>
+        <section class="where-one" data-role="where-one" data-rule=lookup.system.clone() data-owner=lookup.owner.clone()>
+            <h3>{lookup.system.clone()}</h3>
             <dl class="rows">
                 {lookup.steps.into_iter().map(|(label, value)| row(label.to_owned(), value)).collect_view()}
                 {(is_cluster && !lookup.owner.is_empty()).then(|| view! { <div><dt>"owner"</dt><dd><strong>{lookup.owner.clone()}</strong></dd></div> })}

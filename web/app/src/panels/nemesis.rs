@@ -4,7 +4,7 @@
 use leptos::prelude::*;
 use serde::Serialize;
 
-use shardlab_layout::mix::{FAULT_MIXES, fault_keywords};
+use shardlab_layout::fault_mix::{FAULT_MIXES, fault_keywords};
 use shardlab_ui::player::Player;
 use shardlab_ui::player::session::{Edit, Session};
 
@@ -15,16 +15,16 @@ const CUSTOM_MIX: &str = "own";
 #[derive(Clone, Copy, PartialEq, Eq, Serialize)]
 struct FaultTargets {
     /// The scenario has simulated nodes.
-    machines: bool,
+    has_nodes: bool,
     /// Some nodes form a consensus group.
-    grouped: bool,
+    has_consensus_group: bool,
 }
 
 fn targets(session: &Session) -> FaultTargets {
     let stores = || session.scenario().stores();
     FaultTargets {
-        machines: stores().any(|spec| spec.kind.lab().has_machines),
-        grouped: stores().any(|spec| spec.kind.lab().is_consensus_group),
+        has_nodes: stores().any(|spec| spec.kind.lab().has_machines),
+        has_consensus_group: stores().any(|spec| spec.kind.lab().is_consensus_group),
     }
 }
 
@@ -33,36 +33,37 @@ pub fn Nemesis(player: Player) -> impl IntoView {
     let targets = player.watch_text(targets);
     let configured = player.watch_text(Session::nemesis);
     let current = Memo::new(move |_| {
-        let grouped = targets.get().grouped;
+        let has_consensus_group = targets.get().has_consensus_group;
         match configured.get() {
             None => String::new(),
             Some(configured) => {
-                let known =
-                    FAULT_MIXES.iter().position(|mix| fault_keywords(mix, grouped) == configured);
-                known.map_or_else(|| CUSTOM_MIX.to_owned(), |at| at.to_string())
+                let preset = FAULT_MIXES
+                    .iter()
+                    .position(|mix| fault_keywords(mix, has_consensus_group) == configured);
+                preset.map_or_else(|| CUSTOM_MIX.to_owned(), |index| index.to_string())
             }
         }
     });
-    let choose = move |event: web_sys::Event| {
+    let on_change = move |event: web_sys::Event| {
         let value = event_target_value(&event);
-        let mix = value.parse::<usize>().ok().and_then(|at| FAULT_MIXES.get(at));
+        let mix = value.parse::<usize>().ok().and_then(|index| FAULT_MIXES.get(index));
         if value == CUSTOM_MIX {
             return;
         }
-        let text = mix.map(|mix| fault_keywords(mix, targets.get_untracked().grouped));
+        let text = mix.map(|mix| fault_keywords(mix, targets.get_untracked().has_consensus_group));
         player.rewrite(&Edit::Nemesis(text.as_deref()));
     };
     let description = move || {
-        if !targets.get().machines {
-            return "This scenario has no simulated nodes to inject faults into."
-                .to_owned();
+        if !targets.get().has_nodes {
+            return "This scenario has no simulated nodes to inject faults into.".to_owned();
         }
         let current = current.get();
-        match current.parse::<usize>().ok().and_then(|at| FAULT_MIXES.get(at)) {
+        match current.parse::<usize>().ok().and_then(|index| FAULT_MIXES.get(index)) {
             Some(mix) => mix.description.to_owned(),
             None if current == CUSTOM_MIX => "The scenario defines a custom fault mix.".to_owned(),
             None => "Selecting a mix adds a nemesis statement, which you can undo. The seed \
-             determines the time and target of each fault.".to_owned(),
+             determines the time and target of each fault."
+                .to_owned(),
         }
     };
     view! {
@@ -72,19 +73,19 @@ pub fn Nemesis(player: Player) -> impl IntoView {
                 <select
                     class="field"
                     data-role="nemesis"
-                    disabled=move || !targets.get().machines
+                    disabled=move || !targets.get().has_nodes
                     aria-describedby="nemesis-means"
-                    on:change=choose
+                    on:change=on_change
                     on:keydown=|event| event.stop_propagation()
                 >
                     {move || {
-                        let (current, grouped) = (current.get(), targets.get().grouped);
+                        let (current, has_consensus_group) = (current.get(), targets.get().has_consensus_group);
                         let option = |value: String, name: &'static str, disabled: bool| {
                             let selected = value == current;
                             view! { <option value=value prop:selected=selected disabled=disabled>{name}</option> }
                         };
                         let mixes = FAULT_MIXES.iter().enumerate();
-                        let mixes = mixes.map(|(at, mix)| option(at.to_string(), mix.name, mix.replicated_only && !grouped));
+                        let mixes = mixes.map(|(index, mix)| option(index.to_string(), mix.name, mix.replicated_only && !has_consensus_group));
                         let custom = (current == CUSTOM_MIX).then(|| option(CUSTOM_MIX.to_owned(), "Custom", false));
                         let none = option(String::new(), "Scripted faults only", false);
                         std::iter::once(none).chain(mixes).chain(custom).collect_view()
@@ -111,13 +112,15 @@ mod tests {
             // Warnings about keywords without effect are allowed.
             let is_valid = session.diagnostics().iter().all(|diagnostic| diagnostic.is_warning);
             assert!(is_valid, "{}", session.text());
-            assert!(targets(&session) == FaultTargets { machines: true, grouped: true });
+            assert!(
+                targets(&session) == FaultTargets { has_nodes: true, has_consensus_group: true }
+            );
         }
     }
 
     #[test]
     fn static_placement_has_no_fault_targets() {
         let session = Session::open(LABS, "place a: ring, 4 nodes, 10 vnodes\nend 1s\n");
-        assert!(!targets(&session).machines);
+        assert!(!targets(&session).has_nodes);
     }
 }

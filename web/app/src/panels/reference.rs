@@ -16,7 +16,7 @@ pub fn add_line(player: Player, line: &str) {
 pub fn LanguageReference(player: Player) -> impl IntoView {
     let query = RwSignal::new(String::new());
     let status = RwSignal::new(String::new());
-    let found =
+    let search_results =
         Memo::new(move |_| query.with(|query| search_reference(player.labs.engines, query)));
     let add = move |line: &str| {
         add_line(player, line);
@@ -24,24 +24,24 @@ pub fn LanguageReference(player: Player) -> impl IntoView {
         scroll_editor_to_end();
     };
     let row = move |entry: ReferenceEntry| {
-        let line = entry.line.clone();
+        let line = entry.example.clone();
         view! {
             <div>
                 <dt>{entry.keyword}</dt>
                 <dd>
                     <p>{entry.description}</p>
                     <button type="button" class="book-line" title="Add this line to the script" on:click=move |_| add(&line)>
-                        {entry.line}
+                        {entry.example}
                     </button>
                 </dd>
             </div>
         }
     };
-    let chapter = move |chapter: ReferenceSection| {
+    let section = move |section: ReferenceSection| {
         view! {
             <section>
-                <h3>{chapter.title}</h3>
-                <dl>{chapter.entries.into_iter().map(row).collect_view()}</dl>
+                <h3>{section.title}</h3>
+                <dl>{section.entries.into_iter().map(row).collect_view()}</dl>
             </section>
         }
     };
@@ -53,11 +53,11 @@ pub fn LanguageReference(player: Player) -> impl IntoView {
                 on:input=move |event: Event| query.set(event_target_value(&event)) />
             <p class="hidden-words" role="status">{move || status.get()}</p>
             {move || {
-                let chapters = found.get();
-                if chapters.is_empty() {
+                let sections = search_results.get();
+                if sections.is_empty() {
                     return Either::Left(view! { <p class="quiet">{format!("No keywords match “{}”.", query.get().trim())}</p> });
                 }
-                Either::Right(chapters.into_iter().map(chapter).collect_view())
+                Either::Right(sections.into_iter().map(section).collect_view())
             }}
         </div>
     }

@@ -22,14 +22,14 @@ pub fn Script(player: Player) -> impl IntoView {
         })
     });
     // Runtime warnings are known once the run ends. The hash changes with the run.
-    let ended = player.watch_run(|session| session.is_complete().then(|| session.hash()));
+    let final_hash = player.watch_run(|session| session.is_complete().then(|| session.hash()));
     let diagnostics = Memo::new(move |_| {
         player.text.track();
-        ended.with(|_| ());
+        final_hash.with(|_| ());
         player.read(|session| {
             let warnings = session.runtime_warnings();
-            let known = session.diagnostics().into_iter();
-            known
+            let parse_diagnostics = session.diagnostics().into_iter();
+            parse_diagnostics
                 .chain(warnings)
                 .map(|item| EditorDiagnostic {
                     line: item.line as usize,
@@ -42,10 +42,10 @@ pub fn Script(player: Player) -> impl IntoView {
                 .collect::<Vec<_>>()
         })
     });
-    let completions = Callback::new(move |(text, at): (String, usize)| {
+    let completions = Callback::new(move |(text, cursor): (String, usize)| {
         player.read(|session| {
             session
-                .complete(&text, at as u32)
+                .complete(&text, cursor as u32)
                 .into_iter()
                 .map(|item| CompletionItem {
                     text: item.word,
@@ -66,7 +66,7 @@ pub fn Script(player: Player) -> impl IntoView {
             current_line=current
             max_bytes=MAX_SOURCE_BYTES
             on_edit=move |text: String| player.edit(&text)
-            on_undo=move |back: bool| if back { player.undo() } else { player.redo() }
+            on_undo=move |is_undo: bool| if is_undo { player.undo() } else { player.redo() }
         />
     }
 }

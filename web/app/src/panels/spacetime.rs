@@ -4,8 +4,8 @@ use leptos::html;
 use leptos::prelude::*;
 
 use shardlab_layout::point::format_px;
+use shardlab_layout::space_time::{MessageSegment, lifeline_y, message_segment};
 use shardlab_layout::timeline::{TimeScale, ticks};
-use shardlab_layout::trace::{MessageSegment, lifeline_y, message_segment};
 use shardlab_ui::player::session::{
     EventCategory, NodeId, Role, Session, Snapshot, Time, TimelineLane,
 };
@@ -71,22 +71,25 @@ fn build_diagram(session: &Session, snapshot: &Snapshot) -> Diagram {
         );
     }
     lifelines.truncate(MAX_LIFELINES);
-    let has_lifeline = |id: NodeId| lifelines.iter().any(|life| life.0 == id);
+    let has_lifeline = |id: NodeId| lifelines.iter().any(|lifeline| lifeline.0 == id);
     let mut messages: Vec<MessageArrow> = Vec::new();
     for event in events.iter().rev().filter(|event| event.lane == TimelineLane::Network) {
-        let Some(sent) = event.cause.and_then(by_seq) else { continue };
-        let EventCategory::Sent(class) = sent.category else { continue };
-        if sent.node == event.node || !has_lifeline(sent.node) || !has_lifeline(event.node) {
+        let Some(send_event) = event.cause.and_then(by_seq) else { continue };
+        let EventCategory::Sent(class) = send_event.category else { continue };
+        if send_event.node == event.node
+            || !has_lifeline(send_event.node)
+            || !has_lifeline(event.node)
+        {
             continue;
         }
         let lost = event.category == EventCategory::Lost;
         messages.push(MessageArrow {
             seq: event.seq,
-            from: (sent.at.0, sent.node),
+            from: (send_event.at.0, send_event.node),
             to: (event.at.0, event.node),
             lost,
-            color_class: class.color_group().name(),
-            text: sent.text.clone(),
+            color_class: class.color_group().css_class(),
+            text: send_event.text.clone(),
         });
         if messages.len() >= MAX_MESSAGES {
             break;
@@ -94,15 +97,15 @@ fn build_diagram(session: &Session, snapshot: &Snapshot) -> Diagram {
     }
     let start =
         messages.iter().map(|message| message.from.0).min().unwrap_or(now.saturating_sub(10_000));
-    for flight in snapshot.in_flight.iter().take(MAX_MESSAGES) {
-        if has_lifeline(flight.from) && has_lifeline(flight.to) {
+    for message in snapshot.in_flight.iter().take(MAX_MESSAGES) {
+        if has_lifeline(message.from) && has_lifeline(message.to) {
             messages.push(MessageArrow {
-                seq: flight.seq,
-                from: (flight.sent_at.0, flight.from),
-                to: (flight.due.0, flight.to),
+                seq: message.seq,
+                from: (message.sent_at.0, message.from),
+                to: (message.due.0, message.to),
                 lost: false,
-                color_class: flight.class.color_group().name(),
-                text: flight.text.clone(),
+                color_class: message.class.color_group().css_class(),
+                text: message.text.clone(),
             });
         }
     }
@@ -123,10 +126,16 @@ fn build_diagram(session: &Session, snapshot: &Snapshot) -> Diagram {
         .collect();
     let start = start.min(now.saturating_sub(1_000));
     // Trim trailing idle time, which would squeeze the messages into a corner.
-    let last = messages.iter().map(|it| it.to.0).chain(dots.iter().map(|dot| dot.at)).max();
-    let upto = last.map_or(now, |last| now.min(start + last.saturating_sub(start) / 4 * 5));
+    let last = messages.iter().map(|arrow| arrow.to.0).chain(dots.iter().map(|dot| dot.at)).max();
+    let visible_end = last.map_or(now, |last| now.min(start + last.saturating_sub(start) / 4 * 5));
     // Leave a margin for in-flight messages.
-    Diagram { lifelines, messages, dots, start, end: upto + (upto - start) / 12 + 100 }
+    Diagram {
+        lifelines,
+        messages,
+        dots,
+        start,
+        end: visible_end + (visible_end - start) / 12 + 100,
+    }
 }
 
 #[component]
@@ -145,15 +154,19 @@ pub fn SpaceTime(player: Player) -> impl IntoView {
     });
     let height = move || (size.get().1 - AXIS_HEIGHT - 8.0).max(40.0);
     let y_of = move |diagram: &Diagram, id: NodeId| {
-        let index = diagram.lifelines.iter().position(|life| life.0 == id).unwrap_or(0);
+        let index = diagram.lifelines.iter().position(|lifeline| lifeline.0 == id).unwrap_or(0);
         AXIS_HEIGHT + lifeline_y(index, diagram.lifelines.len(), height())
     };
     let selected_message = move |diagram: &Diagram| {
-        diagram.messages.iter().find(|it| player.is_selected(&SelectedItem::Event(it.seq))).cloned()
+        diagram
+            .messages
+            .iter()
+            .find(|arrow| player.is_selected(&SelectedItem::Event(arrow.seq)))
+            .cloned()
     };
     // The left and right arrows are reserved for the timeline.
     let on_keydown = move |event: web_sys::KeyboardEvent| {
-        let is_back = match event.key().as_str() {
+        let is_backward = match event.key().as_str() {
             "ArrowUp" => true,
             "ArrowDown" => false,
             _ => return,
@@ -161,11 +174,14 @@ pub fn SpaceTime(player: Player) -> impl IntoView {
         event.prevent_default();
         event.stop_propagation();
         let next = diagram.with_untracked(|diagram| {
-            let (from, all) = (selected_message(diagram), diagram.messages.iter().map(|it| it.seq));
-            let all = all.filter(|seq| {
-                from.as_ref().is_none_or(|it| if is_back { *seq < it.seq } else { *seq > it.seq })
+            let (current, seqs) =
+                (selected_message(diagram), diagram.messages.iter().map(|arrow| arrow.seq));
+            let seqs = seqs.filter(|seq| {
+                current.as_ref().is_none_or(|arrow| {
+                    if is_backward { *seq < arrow.seq } else { *seq > arrow.seq }
+                })
             });
-            if is_back { all.max() } else { all.min() }
+            if is_backward { seqs.max() } else { seqs.min() }
         });
         if let Some(seq) = next {
             player.select(SelectedItem::Event(seq), false);
@@ -175,7 +191,7 @@ pub fn SpaceTime(player: Player) -> impl IntoView {
         <div class="spacetime" node_ref=node data-role="spacetime" tabindex="0" role="application"
             aria-label="Messages. Use the up and down arrows to select one." on:keydown=on_keydown>
             <p class="spacetime-keys" role="status">
-                {move || diagram.with(selected_message).map_or_else(|| "↑ ↓ select a message".to_owned(), |it| it.text)}
+                {move || diagram.with(selected_message).map_or_else(|| "↑ ↓ select a message".to_owned(), |arrow| arrow.text)}
             </p>
             <svg
                 width=move || format_px(size.get().0)

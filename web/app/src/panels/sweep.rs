@@ -10,7 +10,7 @@ use web_sys::{Element, HtmlElement, HtmlInputElement};
 use super::nemesis::Nemesis;
 use super::shrink::{Shrink, ShrinkPanel};
 use super::worker_boundary::WorkerBoundary;
-use shardlab_layout::seeds::{MAX_CELLS, SeedStatus, tally, visible_indices};
+use shardlab_layout::seed_grid::{MAX_CELLS, SeedStatus, tally, visible_indices};
 use shardlab_layout::unit;
 use shardlab_ui::player::session::key_source::Files;
 use shardlab_ui::player::session::{Session, with_seed};
@@ -74,7 +74,7 @@ impl Sweep {
 
     /// Shrinks a seed with respect to its first failed expectation.
     fn start_shrink(self, report: &SeedReport) {
-        let Some(expectation) = report.broken.first().cloned() else { return };
+        let Some(expectation) = report.failed_expectations.first().cloned() else { return };
         let (scenario, files) = (self.scenario_with(report.seed), self.attachments());
         self.shrink.start(report.seed, ShrinkJob { scenario, files, expectation });
     }
@@ -92,7 +92,7 @@ impl Sweep {
 fn outcome(report: &SeedReport) -> SeedStatus {
     match report {
         SeedReport { holds: true, .. } => SeedStatus::Passed,
-        SeedReport { failed, .. } if !failed.is_empty() => SeedStatus::Failed,
+        SeedReport { failure_details, .. } if !failure_details.is_empty() => SeedStatus::Failed,
         SeedReport { untested, undecided: 0, truncated: None, error: None, .. }
             if !untested.is_empty() =>
         {
@@ -110,7 +110,7 @@ fn undecided_reason(report: &SeedReport) -> Option<String> {
 fn describe_seed(report: &SeedReport) -> String {
     let seed = report.seed;
     match outcome(report) {
-        SeedStatus::Failed => format!("Seed {seed}: {}", report.failed.join("; ")),
+        SeedStatus::Failed => format!("Seed {seed}: {}", report.failure_details.join("; ")),
         SeedStatus::Unknown => {
             let reason = undecided_reason(report).unwrap_or_default();
             format!("Seed {seed}: {} undecided. {reason}", report.undecided)
@@ -225,7 +225,7 @@ fn SeedGrid(sweep: Sweep) -> impl IntoView {
         })
     });
     let cell_view = move |(index, outcome): (usize, SeedStatus)| {
-        let (class, sign) = outcome.class_and_symbol();
+        let (class, symbol) = outcome.class_and_symbol();
         let report = sweep.seeds.with_untracked(|seeds| seeds.get(index).cloned());
         match report {
             None => {
@@ -236,18 +236,20 @@ fn SeedGrid(sweep: Sweep) -> impl IntoView {
                 Either::Right(view! {
                     <li class=format!("seed {class}")>
                         <a role="link" tabindex=if index == 0 { "0" } else { "-1" } data-seed=report.seed.to_string()
-                            title=text.clone() aria-label=text>{sign}</a>
+                            title=text.clone() aria-label=text>{symbol}</a>
                     </li>
                 })
             }
         }
     };
-    let rest = move || {
-        let run = sweep.seeds.with(Vec::len);
-        let hidden = run.saturating_sub(cells.with(Vec::len));
+    let overflow_note = move || {
+        let completed = sweep.seeds.with(Vec::len);
+        let hidden = completed.saturating_sub(cells.with(Vec::len));
         (hidden > 0).then(|| {
-            let text =
-                format!("{} more seeds are counted but not shown.", unit::with_commas(hidden as u64));
+            let text = format!(
+                "{} more seeds are counted but not shown.",
+                unit::with_commas(hidden as u64)
+            );
             view! { <p class="quiet" data-role="sweep-rest">{text}</p> }
         })
     };
@@ -265,7 +267,7 @@ fn SeedGrid(sweep: Sweep) -> impl IntoView {
                 {cell_view(cell)}
             </For>
         </ul>
-        {rest}
+        {overflow_note}
         <Show when=move || sweep.seeds.with(|seeds| !seeds.is_empty())>
             <p class="quiet seeds-legend" aria-hidden="true">
                 <span><span class="seed good"></span>"passed"</span>
@@ -296,21 +298,21 @@ fn ensure_link(sweep: Sweep, event: &web_sys::Event) {
 /// Arrow key navigation with a roving tabindex.
 fn move_focus(sweep: Sweep, event: &web_sys::KeyboardEvent) {
     let Some(current) = cell_of(event) else { return };
-    let Ok(Some(map)) = current.closest(".seeds") else { return };
-    let Ok(cells) = map.query_selector_all("[data-seed]") else { return };
+    let Ok(Some(grid)) = current.closest(".seeds") else { return };
+    let Ok(cells) = grid.query_selector_all("[data-seed]") else { return };
     let cells: Vec<HtmlElement> =
         (0..cells.length()).filter_map(|index| cells.get(index)?.dyn_into().ok()).collect();
     let Some(index) = cells.iter().position(|cell| **cell == current) else { return };
     // The row length is the number of cells level with the first.
     let top = |cell: &HtmlElement| cell.get_bounding_client_rect().top();
     let first = cells.first().map_or(0.0, top);
-    let row = cells.iter().take_while(|cell| (top(cell) - first).abs() < 2.0).count();
+    let row_len = cells.iter().take_while(|cell| (top(cell) - first).abs() < 2.0).count();
     let last = cells.len() - 1;
     let next = match event.key().as_str() {
         "ArrowRight" => index + 1,
         "ArrowLeft" => index.saturating_sub(1),
-        "ArrowDown" => index + row,
-        "ArrowUp" => index.checked_sub(row).unwrap_or(index),
+        "ArrowDown" => index + row_len,
+        "ArrowUp" => index.checked_sub(row_len).unwrap_or(index),
         "Home" => 0,
         "End" => last,
         "Enter" => {
@@ -339,16 +341,16 @@ fn Failures(sweep: Sweep) -> impl IntoView {
         })
     });
     let counts = Memo::new(move |_| {
-        sweep.seeds.with(|seeds| tally(seeds.iter().flat_map(|seed| &seed.broken)))
+        sweep.seeds.with(|seeds| tally(seeds.iter().flat_map(|seed| &seed.failed_expectations)))
     });
     let row = move |report: SeedReport| {
         let text = sweep.scenario_with(report.seed);
         let seed = report.seed;
-        let words = report.failed.join("; ");
+        let details = report.failure_details.join("; ");
         view! {
             <li class="failing-seed">
                 <a href=format!("#{}", encode_link(&text))>{format!("Seed {seed}")}</a>
-                <span class="quiet">{words}</span>
+                <span class="quiet">{details}</span>
                 <button type="button" class="button small" data-role="shrink-start" aria-label=format!("Shrink seed {seed}")
                     on:click=move |_| sweep.start_shrink(&report)>"Shrink"</button>
             </li>
@@ -357,8 +359,8 @@ fn Failures(sweep: Sweep) -> impl IntoView {
     view! {
         <Show when=move || counts.with(|counts| !counts.is_empty())>
             <ul class="tally" aria-label="Failures per expectation" data-role="sweep-tally">
-                {move || counts.get().into_iter().map(|(words, count)| view! {
-                    <li><code>{words}</code>{format!(" failing seeds: {}", unit::with_commas(count as u64))}</li>
+                {move || counts.get().into_iter().map(|(expectation, count)| view! {
+                    <li><code>{expectation}</code>{format!(" failing seeds: {}", unit::with_commas(count as u64))}</li>
                 }).collect_view()}
             </ul>
             <ul class="failing" aria-label="Failing seeds">

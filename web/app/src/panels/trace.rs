@@ -18,19 +18,19 @@ pub fn Trace(player: Player) -> impl IntoView {
     // Throttled during playback to stay readable.
     let lines = Memo::new(move |_| {
         player.throttled_revision.track();
-        let all = verbose.get();
+        let is_verbose = verbose.get();
         player.read(|session| {
             let end = session.seq_after(Time(session.now().0));
             let mut lines = Vec::new();
             let mut upper = end;
-            let mut rounds = 0;
-            while upper > 0 && lines.len() < MAX_LINES as usize && rounds < MAX_BATCHES {
+            let mut batches = 0;
+            while upper > 0 && lines.len() < MAX_LINES as usize && batches < MAX_BATCHES {
                 let lower = upper.saturating_sub(BATCH_EVENTS);
                 let mut batch = session.events(lower, upper - lower);
-                batch.retain(|event| all || event.lane != TimelineLane::Network);
+                batch.retain(|event| is_verbose || event.lane != TimelineLane::Network);
                 lines.extend(batch.into_iter().rev());
                 upper = lower;
-                rounds += 1;
+                batches += 1;
             }
             lines.truncate(MAX_LINES as usize);
             lines

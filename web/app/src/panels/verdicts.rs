@@ -14,7 +14,7 @@ pub fn outcome_style(outcome: Outcome) -> (&'static str, &'static str, &'static 
         Outcome::Untested => ("waiting", "–", "untested"),
         Outcome::Undecided => ("waiting", "…", "undecided"),
         // An expected violation is not styled as a success.
-        Outcome::Caught => ("caught", "✗", "violated, as expected"),
+        Outcome::ExpectedViolation => ("caught", "✗", "violated, as expected"),
         Outcome::Held => ("good", "✓", "holds"),
         Outcome::Failed => ("fault", "✗", "does not hold"),
     }
@@ -46,13 +46,13 @@ pub fn summary(verdicts: &[Verdict], truncated: bool) -> String {
     let untested = verdicts.iter().filter(|verdict| verdict.is_untested()).count();
     match verdicts.len() {
         0 => String::new(),
-        all if untested > 0 && !has_undecided => {
-            format!("{passed} of {all} hold, {untested} untested")
+        total if untested > 0 && !has_undecided => {
+            format!("{passed} of {total} hold, {untested} untested")
         }
-        all if has_undecided && truncated => format!("{passed} of {all} hold, run truncated"),
+        total if has_undecided && truncated => format!("{passed} of {total} hold, run truncated"),
         _ if verdicts.iter().all(|verdict| verdict.holds.is_none()) => "not decided yet".to_owned(),
-        all if has_undecided => format!("{passed} of {all} hold so far"),
-        all => format!("{passed} of {all} hold"),
+        total if has_undecided => format!("{passed} of {total} hold so far"),
+        total => format!("{passed} of {total} hold"),
     }
 }
 
@@ -60,9 +60,7 @@ pub fn summary(verdicts: &[Verdict], truncated: bool) -> String {
 fn errors_notice(error_count: usize) -> Option<String> {
     match error_count {
         0 => None,
-        1 => Some(
-            "The scenario has 1 error; the affected statement was not checked.".to_owned(),
-        ),
+        1 => Some("The scenario has 1 error; the affected statement was not checked.".to_owned()),
         count => Some(format!(
             "The scenario has {count} errors; the affected statements were not checked."
         )),
@@ -83,7 +81,7 @@ pub fn Verdicts(player: Player) -> impl IntoView {
     let error_count = player.watch_text(|session| {
         session.diagnostics().iter().filter(|diagnostic| !diagnostic.is_warning).count()
     });
-    let claim = player.watch_text(|session| session.scenario().suggested_expectation());
+    let suggestion = player.watch_text(|session| session.scenario().suggested_expectation());
     let all_hidden = Memo::new(move |_| player.hides_verdicts());
     let hidden_from = player.next_hidden_verdict();
     // Verdicts stay revealed once the playhead has reached the end.
@@ -120,7 +118,7 @@ pub fn Verdicts(player: Player) -> impl IntoView {
         <Show when=move || verdicts.with(Vec::is_empty)>
             <p class="quiet">
                 "This scenario has no expectations."
-                {move || claim.get().map(|claim| view! { " Add a line such as "<code>{claim}</code>"." })}
+                {move || suggestion.get().map(|suggestion| view! { " Add a line such as "<code>{suggestion}</code>"." })}
             </p>
         </Show>
     }
@@ -137,10 +135,13 @@ const MAX_INLINE_CHARS: usize = 8;
 
 #[component]
 fn VerdictRow(player: Player, verdict: Verdict, untested_note: Option<String>) -> impl IntoView {
-    let (class, sign, text) = outcome_style(verdict.outcome());
+    let (class, symbol, text) = outcome_style(verdict.outcome());
     let passed = verdict.holds == Some(true);
-    let label_class =
-        if verdict.outcome() == Outcome::Caught { "verdict-caught" } else { "hidden-words" };
+    let label_class = if verdict.outcome() == Outcome::ExpectedViolation {
+        "verdict-caught"
+    } else {
+        "hidden-words"
+    };
     let evidence = verdict.evidence.first().copied();
     let at = verdict.at.map(|at| at.0);
     let jump_to = move |_| {
@@ -153,14 +154,14 @@ fn VerdictRow(player: Player, verdict: Verdict, untested_note: Option<String>) -
         }
     };
     // A long value gets its own line and is not repeated in the reason.
-    let long = verdict.measured.chars().count() > MAX_INLINE_CHARS;
-    let reason = verdict.short_reason.filter(|_| long).unwrap_or(verdict.reason);
+    let is_long = verdict.measured.chars().count() > MAX_INLINE_CHARS;
+    let reason = verdict.short_reason.filter(|_| is_long).unwrap_or(verdict.reason);
     view! {
-        <li class=format!("verdict {class}{}", if long { " long" } else { "" }) data-verdict=class>
-            <span class="verdict-sign" aria-hidden="true">{sign}</span>
+        <li class=format!("verdict {class}{}", if is_long { " long" } else { "" }) data-verdict=class>
+            <span class="verdict-sign" aria-hidden="true">{symbol}</span>
             <div class="verdict-words">
                 <p class="verdict-text"><code>{verdict.text}</code><span class=label_class>{format!(" {text}")}</span></p>
-                {long.then(|| view! { <p class="verdict-measured">{verdict.measured.clone()}</p> })}
+                {is_long.then(|| view! { <p class="verdict-measured">{verdict.measured.clone()}</p> })}
                 <p class="quiet">{reason}</p>
                 {passed.then_some(untested_note).flatten().map(|text| view! { <p class="quiet">{text}</p> })}
                 {(at.is_some() || evidence.is_some())
@@ -176,7 +177,7 @@ fn VerdictRow(player: Player, verdict: Verdict, untested_note: Option<String>) -
                         }
                     })}
             </div>
-            {(!long).then(|| view! { <span class="verdict-measured">{verdict.measured.clone()}</span> })}
+            {(!is_long).then(|| view! { <span class="verdict-measured">{verdict.measured.clone()}</span> })}
         </li>
     }
 }

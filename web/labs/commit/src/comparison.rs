@@ -1,9 +1,9 @@
 //! The metrics and summary used to compare commit protocols.
 
-use shardlab_layout::beside::{ComparedMetric, find_cells};
-use shardlab_layout::yardstick::{ComparisonSpec, REQUEST_COMPARISON, SummaryInput};
+use shardlab_layout::comparison::{ComparedMetric, find_cells};
+use shardlab_layout::comparison_spec::{ComparisonSpec, REQUEST_COMPARISON, SummaryInput};
 
-pub(super) const TRANSFERS: ComparisonSpec = ComparisonSpec {
+pub(super) const TRANSFER_COMPARISON: ComparisonSpec = ComparisonSpec {
     primary: &[
         ("throughput", "commits"),
         ("p50", "p50"),
@@ -30,7 +30,7 @@ fn summarize(input: &SummaryInput<'_>) -> Option<String> {
 fn summarize_transfers(metrics: &[ComparedMetric], names: &[String]) -> String {
     let cell = |name: &str, index: usize| find_cells(metrics, name).get(index);
     let value = |name: &str, index: usize| cell(name, index).map_or(0, |cell| cell.value);
-    let shown =
+    let formatted =
         |name: &str, index: usize| cell(name, index).map_or("0", |cell| cell.formatted.as_str());
     let is_consistent = |index: &usize| value("inconsistent-time", *index) == 0;
     let measured = || (0..names.len()).filter(|index| value("p99", *index) > 0);
@@ -39,26 +39,26 @@ fn summarize_transfers(metrics: &[ComparedMetric], names: &[String]) -> String {
         measured().filter(is_consistent).min_by_key(|index| value("p99", *index));
     let mut sentences = Vec::new();
     if let Some(index) = fastest_consistent {
-        let among = if measured().all(|index| is_consistent(&index)) {
+        let qualifier = if measured().all(|index| is_consistent(&index)) {
             " protocol"
         } else {
             " consistent protocol"
         };
         sentences.push(format!(
-            "The fastest{among} is {}: p99 latency {}, with {} messages and {} writes per transfer.",
+            "The fastest{qualifier} is {}: p99 latency {}, with {} messages and {} writes per transfer.",
             names[index],
-            shown("p99", index),
-            shown("transfer-messages", index),
-            shown("transfer-writes", index),
+            formatted("p99", index),
+            formatted("transfer-messages", index),
+            formatted("transfer-writes", index),
         ));
     }
     if let Some(index) = fastest.filter(|index| !is_consistent(index)) {
-        let why = if value("lock-time", index) == 0 { " because it holds no locks" } else { "" };
+        let reason = if value("lock-time", index) == 0 { " because it holds no locks" } else { "" };
         sentences.push(format!(
-            "{} is faster (p99 {}){why}, but the total balance was inconsistent for {}.",
+            "{} is faster (p99 {}){reason}, but the total balance was inconsistent for {}.",
             names[index],
-            shown("p99", index),
-            shown("inconsistent-time", index),
+            formatted("p99", index),
+            formatted("inconsistent-time", index),
         ));
     }
     sentences.join(" ")
@@ -67,13 +67,13 @@ fn summarize_transfers(metrics: &[ComparedMetric], names: &[String]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use shardlab_layout::beside::MetricCell;
+    use shardlab_layout::comparison::MetricCell;
 
     #[test]
     fn summary_names_fastest_consistent_protocol() {
         let metric = |name: &str, cells: [(&str, i64); 2]| {
-            let cell = |(shown, value): (&str, i64)| MetricCell {
-                formatted: shown.into(),
+            let cell = |(formatted, value): (&str, i64)| MetricCell {
+                formatted: formatted.into(),
                 value,
                 ..MetricCell::default()
             };

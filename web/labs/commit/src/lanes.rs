@@ -1,29 +1,30 @@
 //! Recent transfers, and a per-shard lock timeline for the selected one.
 
 use leptos::prelude::*;
-use shardlab_lab_commit::fact::BankView;
+use shardlab_lab_commit::inspect::BankView;
 use shardlab_lab_commit::timeline::{ParticipantLane, TransferStatus, TransferView};
 use shardlab_layout::unit;
 use shardlab_ui::player::session::Duration;
 use shardlab_ui::views::display::short_name;
 
-const MAX_LISTED: usize = 5;
+const MAX_LISTED_TRANSFERS: usize = 5;
 
 /// Lists recent transfers. The selection defaults to one in doubt, else the newest committed one.
 #[component]
 pub(crate) fn Transfers(bank: Memo<Option<BankView>>) -> impl IntoView {
-    let chosen = RwSignal::new(None::<String>);
+    let selected_name = RwSignal::new(None::<String>);
     let transfers = Memo::new(move |_| {
         bank.read().as_ref().map(|bank| bank.transfers.clone()).unwrap_or_default()
     });
     let selected_index = move || {
-        let chosen = chosen.get();
+        let selected_name = selected_name.get();
         transfers.with(|transfers| {
-            let by_name = transfers.iter().position(|it| Some(&it.name) == chosen.as_ref());
+            let by_name = transfers.iter().position(|it| Some(&it.name) == selected_name.as_ref());
             let in_doubt =
                 || transfers.iter().position(|it| it.lanes.iter().any(|lane| lane.was_in_doubt));
-            let ended = || transfers.iter().position(|it| it.state == TransferStatus::Committed);
-            by_name.or_else(in_doubt).or_else(ended).unwrap_or(0)
+            let committed =
+                || transfers.iter().position(|it| it.state == TransferStatus::Committed);
+            by_name.or_else(in_doubt).or_else(committed).unwrap_or(0)
         })
     };
     view! {
@@ -31,9 +32,9 @@ pub(crate) fn Transfers(bank: Memo<Option<BankView>>) -> impl IntoView {
             {move || {
                 let selected_index = selected_index();
                 transfers.with(|transfers| {
-                    let shown = transfers.iter().enumerate();
-                    let shown = shown.filter(|(index, _)| *index < MAX_LISTED || *index == selected_index);
-                    shown.map(|(index, it)| transfer_item(chosen, it, index == selected_index)).collect_view()
+                    let listed = transfers.iter().enumerate();
+                    let listed = listed.filter(|(index, _)| *index < MAX_LISTED_TRANSFERS || *index == selected_index);
+                    listed.map(|(index, it)| transfer_item(selected_name, it, index == selected_index)).collect_view()
                 })
             }}
         </ol>
@@ -54,15 +55,15 @@ fn state_class(state: TransferStatus) -> &'static str {
 }
 
 fn transfer_item(
-    chosen: RwSignal<Option<String>>,
+    selected_name: RwSignal<Option<String>>,
     transfer: &TransferView,
-    is_shown: bool,
+    is_selected: bool,
 ) -> impl IntoView + use<> {
     let name = transfer.name.clone();
-    let choose = move |_| chosen.set(Some(name.clone()));
+    let on_click = move |_| selected_name.set(Some(name.clone()));
     view! {
         <li>
-            <button type="button" class="link" aria-pressed=is_shown.to_string() on:click=choose>
+            <button type="button" class="link" aria-pressed=is_selected.to_string() on:click=on_click>
                 <b>{transfer.name.clone()}</b><code>{transfer.description.clone()}</code><span class=state_class(transfer.state)>{transfer.summary.clone()}</span>
             </button>
         </li>
@@ -71,7 +72,8 @@ fn transfer_item(
 
 /// One transfer: a lane for each shard, all on the same scale.
 fn transfer_details(transfer: &TransferView) -> impl IntoView + use<> {
-    let decided = transfer.decided.map(|at| format!("; decided after {}", unit::time(at.0 as f64)));
+    let decided =
+        transfer.decided_at.map(|at| format!("; decided after {}", unit::time(at.0 as f64)));
     let text = format!("{}: {}{}", transfer.name, transfer.summary, decided.unwrap_or_default());
     let lanes = transfer.lanes.iter().map(|it| lane(it, transfer));
     view! {
@@ -82,7 +84,7 @@ fn transfer_details(transfer: &TransferView) -> impl IntoView + use<> {
 
 fn lane(shard: &ParticipantLane, transfer: &TransferView) -> impl IntoView + use<> {
     let percent = |at: Duration| at.0 as f64 * 100.0 / transfer.duration.0.max(1) as f64;
-    let bar = shard.locked.map(|(from, until)| {
+    let bar = shard.lock_interval.map(|(from, until)| {
         let (left, right) = (percent(from), percent(until));
         let width = (right - left).max(0.5);
         view! { <i class:doubt=shard.was_in_doubt style:left=format!("{left:.1}%") style:width=format!("{width:.1}%")></i> }
@@ -95,7 +97,7 @@ fn lane(shard: &ParticipantLane, transfer: &TransferView) -> impl IntoView + use
     view! {
         <li>
             <b>{short_name(&shard.name).to_owned()}</b>
-            <span class="track">{bar}{mark(transfer.decided, "decided")}{mark(shard.applied_at, "done")}</span>
+            <span class="track">{bar}{mark(transfer.decided_at, "decided")}{mark(shard.applied_at, "done")}</span>
             <span>{shard.summary.clone()}</span>
         </li>
     }

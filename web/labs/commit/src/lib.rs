@@ -5,7 +5,7 @@ pub mod lanes;
 pub mod results;
 
 use leptos::prelude::*;
-use shardlab_lab_commit::fact::{AccountView, BankNodeView, BankShardView, BankView};
+use shardlab_lab_commit::inspect::{AccountView, BankNodeView, BankShardView, BankView};
 use shardlab_lab_commit::{Process, view_model};
 use shardlab_layout::unit;
 use shardlab_ui::lab::LabUi;
@@ -15,13 +15,22 @@ use shardlab_ui::views::display::short_name;
 
 pub const UI: LabUi = LabUi {
     clusters: Session::clusters_of::<Process>,
-    sheet: Some(|player, cluster, is_thumbnail| view! { <BankPanel player cluster is_thumbnail /> }.into_any()),
+    sheet: Some(|player, cluster, is_thumbnail| {
+        view! { <BankPanel player cluster is_thumbnail /> }.into_any()
+    }),
     legend: &LEGEND,
     charts: |player| view! { <results::Charts player /> }.into_any(),
     time_series: &["latency", "throughput", "failed"],
-    run_until_suggestions: &["in-doubt", "prepared", "decided", "applied", "compensated", "audited"],
+    run_until_suggestions: &[
+        "in-doubt",
+        "prepared",
+        "decided",
+        "applied",
+        "compensated",
+        "audited",
+    ],
     has_live_metrics: true,
-    comparison: Some(&comparison::TRANSFERS),
+    comparison: Some(&comparison::TRANSFER_COMPARISON),
     starter_line: "transfers a: 3 shards, 12 accounts = 100, 4 clients, two-phase",
     ..LabUi::DEFAULT
 };
@@ -60,18 +69,22 @@ fn overview(player: Player, bank: &BankView, is_thumbnail: bool) -> impl IntoVie
         () if accounts().any(|account| account.in_doubt) || bank.observed_total != bank.total => {
             "fault"
         }
-        () if bank.deadlock.is_some() || bank.stock.is_some_and(|(left, _)| left < 0) => "fault",
+        () if bank.deadlock.is_some()
+            || bank.shared_account.is_some_and(|(remaining_stock, _)| remaining_stock < 0) =>
+        {
+            "fault"
+        }
         () if accounts().any(|account| account.locked_for.is_some()) => "waiting",
         () => "good",
     };
     // Nodes without accounts, such as coordinators: two per row, or one row per replica group.
     let groups_per_row =
         if bank.control_groups.iter().any(|group| group.len() > 1) { 1 } else { 2 };
-    let others = bank.control_groups.chunks(groups_per_row).map(|row| {
+    let control_rows = bank.control_groups.chunks(groups_per_row).map(|row| {
         view! { <li>{row.iter().flatten().map(|it| node_button(player, it)).collect_view()}</li> }
     });
-    let audit = bank.audit_summary().map(|(label, is_right)| {
-        let class = if is_right { "quiet" } else { "state fault" };
+    let audit = bank.audit_summary().map(|(label, is_consistent)| {
+        let class = if is_consistent { "quiet" } else { "state fault" };
         view! { <p class=class data-role="audit">{label}</p> }
     });
     let shards = bank.shards.iter().map(|it| shard_row(player, it, is_thumbnail));
@@ -79,7 +92,7 @@ fn overview(player: Player, bank: &BankView, is_thumbnail: bool) -> impl IntoVie
         <h3>{title}</h3>
         <p class=format!("state {class}") data-role="transfers-state">{bank.summary()}</p>
         <ul class="bank" aria-label="Nodes with their accounts">
-            {others.collect_view()}
+            {control_rows.collect_view()}
             {shards.collect_view()}
         </ul>
         {audit}
@@ -87,17 +100,17 @@ fn overview(player: Player, bank: &BankView, is_thumbnail: bool) -> impl IntoVie
 }
 
 fn node_button(player: Player, node: &BankNodeView) -> impl IntoView + use<> {
-    let (name, is_on) = (node.name.as_str(), node.is_up);
+    let (name, is_up) = (node.name.as_str(), node.is_up);
     // The heading already shows the cluster name.
-    let short = short_name(name).to_owned();
-    let chosen = name.to_owned();
-    let choose = move |event: web_sys::MouseEvent| {
+    let display_name = short_name(name).to_owned();
+    let node_name = name.to_owned();
+    let on_click = move |event: web_sys::MouseEvent| {
         event.stop_propagation();
-        player.select(SelectedItem::Node(chosen.clone()), false);
+        player.select(SelectedItem::Node(node_name.clone()), false);
     };
     view! {
-        <button type="button" class="machine" class:off=!is_on data-role="bank-node" data-node=name.to_owned() on:click=choose>
-            <b>{short}</b>{(!is_on).then(|| view! { <small>"down"</small> })}
+        <button type="button" class="machine" class:off=!is_up data-role="bank-node" data-node=name.to_owned() on:click=on_click>
+            <b>{display_name}</b>{(!is_up).then(|| view! { <small>"down"</small> })}
             {node.is_leader.then(|| view! { <small class="leads">"leader"</small> })}
         </button>
     }
@@ -110,7 +123,7 @@ fn shard_row(player: Player, shard: &BankShardView, is_thumbnail: bool) -> impl 
         .iter()
         .filter(|account| !collapsed || account.locked_for.is_some())
         .take(MAX_ACCOUNT_TILES);
-    let rest = collapsed.then(|| {
+    let account_count = collapsed.then(|| {
         let text = format!("{} accounts", shard.accounts.len());
         view! { <small>{text}</small> }
     });
@@ -132,7 +145,7 @@ fn shard_row(player: Player, shard: &BankShardView, is_thumbnail: bool) -> impl 
     view! {
         <li>
             {shard.nodes.iter().map(|it| node_button(player, it)).collect_view()}
-            <span class="tiles">{rest}{tiles.map(account_tile).collect_view()}{queued}{resolve_buttons.collect_view()}</span>
+            <span class="tiles">{account_count}{tiles.map(account_tile).collect_view()}{queued}{resolve_buttons.collect_view()}</span>
         </li>
     }
 }

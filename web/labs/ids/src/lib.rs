@@ -30,23 +30,23 @@ pub const UI: LabUi = LabUi {
 #[component]
 fn Generators(player: Player, cluster: usize, is_thumbnail: bool) -> impl IntoView {
     let ids = player.watch(move |session| view_model::generators(session, cluster));
-    let text_of = move |part: fn(&GeneratorsView) -> String| {
-        move || ids.with(|ids| ids.as_ref().map(part).unwrap_or_default())
+    let text_of = move |format_text: fn(&GeneratorsView) -> String| {
+        move || ids.with(|ids| ids.as_ref().map(format_text).unwrap_or_default())
     };
-    let last = Memo::new(move |_| {
+    let latest_ids = Memo::new(move |_| {
         ids.read().iter().flat_map(|ids| &ids.last_ids).take(MAX_LATEST_IDS).cloned().collect()
     });
     view! {
         <section class="sheet" data-sheet="ids">
             <h3>{text_of(title)}</h3>
-            <p class="quiet">{text_of(counts)}</p>
+            <p class="quiet">{text_of(counter_summary)}</p>
             <svg class="leaves" viewBox="0 0 400 100" preserveAspectRatio="none" role="img" aria-label=text_of(index_summary)>
                 <path d=text_of(leaf_bars) />
             </svg>
             {(!is_thumbnail)
                 .then(|| view! {
                     <p class="quiet">{text_of(index_summary)}</p>
-                    {latest(last)}
+                    {latest_id_list(latest_ids)}
                 })}
         </section>
     }
@@ -56,11 +56,11 @@ const MAX_LATEST_IDS: usize = 8;
 
 /// Lists (node name, latest ID) pairs.
 
-fn latest(last: Memo<Vec<(String, String)>>) -> impl IntoView {
+fn latest_id_list(latest_ids: Memo<Vec<(String, String)>>) -> impl IntoView {
     view! {
         <ul class="latest">
             {move || {
-                let rows = last.get().into_iter();
+                let rows = latest_ids.get().into_iter();
                 rows.map(|(node, id)| view! { <li><span>{node}</span><code>{id}</code></li> }).collect_view()
             }}
         </ul>
@@ -68,19 +68,23 @@ fn latest(last: Memo<Vec<(String, String)>>) -> impl IntoView {
 }
 
 fn title(ids: &GeneratorsView) -> String {
-    if ids.name.is_empty() { ids.kind.to_owned() } else { format!("{}: {}", ids.name, ids.kind) }
+    if ids.name.is_empty() {
+        ids.scheme.to_owned()
+    } else {
+        format!("{}: {}", ids.name, ids.scheme)
+    }
 }
 
-fn counts(ids: &GeneratorsView) -> String {
+fn counter_summary(ids: &GeneratorsView) -> String {
     let mut text = format!("{} IDs", unit::with_commas(ids.generated));
-    for (count, word) in [
+    for (count, label) in [
         (ids.collisions, "collisions"),
         (ids.out_of_order, "out of order"),
         (ids.rejected, "rejected"),
-        (ids.waits, "delayed"),
+        (ids.deferred, "delayed"),
     ] {
         if count > 0 {
-            text.push_str(&format!(", {} {word}", unit::with_commas(count)));
+            text.push_str(&format!(", {} {label}", unit::with_commas(count)));
         }
     }
     text
@@ -100,8 +104,8 @@ fn index_summary(ids: &GeneratorsView) -> String {
 fn leaf_bars(ids: &GeneratorsView) -> String {
     let width = 400.0 / ids.leaf_fill.len().max(1) as f64;
     let mut path = String::new();
-    for (at, fill) in ids.leaf_fill.iter().enumerate() {
-        let (x, height) = (at as f64 * width, f64::from(*fill) / 10.0);
+    for (index, fill_permille) in ids.leaf_fill.iter().enumerate() {
+        let (x, height) = (index as f64 * width, f64::from(*fill_permille) / 10.0);
         let (x, height, bar_width) =
             (format_px(x), format_px(height), format_fixed(width * 0.86, 2));
         path.push_str(&format!("M{x} 100v-{height}h{bar_width}v{height}z"));
@@ -117,13 +121,13 @@ mod tests {
     fn leaf_bars_span_width_and_show_fill_factor() {
         let ids = GeneratorsView {
             name: "a".to_owned(),
-            kind: "ulid",
+            scheme: "ulid",
             cluster_index: 0,
             generated: 1_500,
             collisions: 2,
             out_of_order: 0,
             rejected: 0,
-            waits: 0,
+            deferred: 0,
             last_ids: Vec::new(),
             page_capacity: 100,
             leaf_fill: vec![1_000, 500],
@@ -132,7 +136,7 @@ mod tests {
             leaves_touched: 11_000_000,
         };
         assert_eq!(leaf_bars(&ids), "M0 100v-100h172v100zM200 100v-50h172v50z");
-        assert_eq!(counts(&ids), "1,500 IDs, 2 collisions");
+        assert_eq!(counter_summary(&ids), "1,500 IDs, 2 collisions");
         assert_eq!(title(&ids), "a: ulid");
     }
 }

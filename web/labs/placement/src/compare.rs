@@ -32,9 +32,9 @@ struct SortOrder {
 struct Comparison {
     player: Player,
     rows: RwSignal<Vec<Row>>,
-    total: RwSignal<u32>,
+    placement_count: RwSignal<u32>,
     /// Percentage of keys placed.
-    placed: RwSignal<u32>,
+    percent_placed: RwSignal<u32>,
     /// The scenario and simulated time that the rows describe.
     measured_at: RwSignal<(String, u64)>,
     /// `None` keeps the scenario's order.
@@ -47,8 +47,8 @@ impl Comparison {
         Self {
             player,
             rows: RwSignal::new(Vec::new()),
-            total: RwSignal::new(0),
-            placed: RwSignal::new(0),
+            placement_count: RwSignal::new(0),
+            percent_placed: RwSignal::new(0),
             measured_at: RwSignal::new((String::new(), 0)),
             sort: RwSignal::new(None),
             worker: Worker::default(),
@@ -57,8 +57,8 @@ impl Comparison {
 
     fn start(self) {
         self.rows.set(Vec::new());
-        self.total.set(0);
-        self.placed.set(0);
+        self.placement_count.set(0);
+        self.percent_placed.set(0);
         let scenario = self.player.text.get_untracked();
         let at_micros = self.player.clock.get_untracked();
         self.measured_at.set((scenario.clone(), at_micros));
@@ -66,10 +66,10 @@ impl Comparison {
         self.worker.start(
             CompareJob { scenario, files, at_micros },
             move |response| match response {
-                CompareResponse::Placing { percent, .. } => self.placed.set(percent),
+                CompareResponse::Placing { percent, .. } => self.percent_placed.set(percent),
                 CompareResponse::Total(total) => {
-                    self.placed.set(100);
-                    self.total.set(total);
+                    self.percent_placed.set(100);
+                    self.placement_count.set(total);
                 }
                 CompareResponse::Row(row) => self.rows.update(|rows| rows.push(row)),
                 CompareResponse::Done => self.worker.stop(),
@@ -77,7 +77,7 @@ impl Comparison {
         );
     }
 
-    fn sorted(self) -> Vec<Row> {
+    fn sorted_rows(self) -> Vec<Row> {
         let mut rows = self.rows.get();
         if let Some(SortOrder { column, descending }) = self.sort.get() {
             rows.sort_by(|a, b| {
@@ -96,7 +96,7 @@ impl Comparison {
     fn lines(self) -> Vec<Vec<String>> {
         let mut lines = vec![vec!["name".to_owned(), "strategy".to_owned()]];
         lines[0].extend(headings().iter().map(|heading| heading.0.to_owned()));
-        for row in untrack(|| self.sorted()) {
+        for row in untrack(|| self.sorted_rows()) {
             let mut line = vec![row.name, row.strategy];
             line.extend(row.cells);
             lines.push(line);
@@ -147,10 +147,10 @@ pub fn Compare(player: Player) -> impl IntoView {
                     // Use the initial node count; later joins and leaves are already in the
                     // scenario.
                     let nodes = player.read(|session| {
-                        let placed = session.scenario().stores().filter(|spec| spec.kind.lab().is_precomputed);
-                        placed.map(|spec| spec.kind.capabilities().nodes(&spec.common) as usize).max()
+                        let placements = session.scenario().stores().filter(|spec| spec.kind.lab().is_precomputed);
+                        placements.map(|spec| spec.kind.capabilities().nodes(&spec.common) as usize).max()
                     });
-                    player.rewrite(&Edit::Clusters("place", all_strategies(nodes.unwrap_or(10))));
+                    player.rewrite(&Edit::Clusters { keyword: "place", declarations: all_strategies(nodes.unwrap_or(10)) });
                 } />
             </div>
             <Show when=move || table.worker.is_running()>
@@ -158,17 +158,17 @@ pub fn Compare(player: Player) -> impl IntoView {
                 // changes.
                 <progress aria-label="Strategies measured" max="200"
                     prop:value=move || {
-                        let (done, total) = (table.rows.with(Vec::len), table.total.get().max(1));
-                        (table.placed.get() as usize + done * 100 / total as usize).to_string()
+                        let (done, total) = (table.rows.with(Vec::len), table.placement_count.get().max(1));
+                        (table.percent_placed.get() as usize + done * 100 / total as usize).to_string()
                     }></progress>
             </Show>
             <p role="status" data-role="compare-told">
                 {move || {
-                    let (done, total) = (table.rows.with(Vec::len), table.total.get());
+                    let (done, total) = (table.rows.with(Vec::len), table.placement_count.get());
                     if let Some(error) = table.worker.error() {
                         error.to_string()
                     } else if table.worker.is_running() {
-                        if total == 0 { format!("Placing keys: {} %", table.placed.get()) } else { format!("{done} of {total} measured") }
+                        if total == 0 { format!("Placing keys: {} %", table.percent_placed.get()) } else { format!("{done} of {total} measured") }
                     } else if stale.get() {
                         "The results are out of date. Measure again.".to_owned()
                     } else {
@@ -185,7 +185,7 @@ pub fn Compare(player: Player) -> impl IntoView {
                                 {headings().into_iter().enumerate().map(|(index, (name, description))| sortable_header(table, Column::Metric(index), name, description)).collect_view()}
                             </tr></thead>
                             <tbody>
-                                {move || table.sorted().into_iter().map(row).collect_view()}
+                                {move || table.sorted_rows().into_iter().map(row).collect_view()}
                             </tbody>
                         </table>
                     </div>
@@ -222,8 +222,9 @@ fn sortable_header(
 }
 
 fn row(row: Row) -> impl IntoView {
-    let named = row.name != row.strategy && !row.name.is_empty();
-    let label = if named { format!("{} · {}", row.name, row.strategy) } else { row.strategy };
+    let has_own_name = row.name != row.strategy && !row.name.is_empty();
+    let label =
+        if has_own_name { format!("{} · {}", row.name, row.strategy) } else { row.strategy };
     view! {
         <tr data-survey=row.name>
             <th scope="row">{label}</th>

@@ -5,7 +5,7 @@
 
 use leptos::either::{Either, EitherOf4};
 use leptos::prelude::*;
-use shardlab_layout::place::RingGeometry;
+use shardlab_layout::ring_layout::RingGeometry;
 use shardlab_ui::cluster::pointer_position;
 use web_sys::{PointerEvent, WheelEvent};
 
@@ -14,7 +14,7 @@ use super::{StageState, Touch, svg_label};
 use shardlab_lab_placement::view_model::{self, AnalysisView};
 use shardlab_layout::chord::Chord;
 use shardlab_layout::point::{Point, Rect, format_px, ring_angle};
-use shardlab_layout::{ring, survey as placement_layout, unit};
+use shardlab_layout::{placement_analysis as placement_layout, ring, unit};
 use shardlab_ui::player::session::NodeId;
 
 /// Above this count, keys are drawn as a density plot.
@@ -32,11 +32,11 @@ pub(super) fn draw(
     geometry: &Geometry,
 ) -> impl IntoView + use<> {
     match &geometry.diagram {
-        DiagramKind::Ring(place) => {
-            EitherOf4::A(ring_diagram(stage_state, cluster, placement, place, geometry))
+        DiagramKind::Ring(ring_geometry) => {
+            EitherOf4::A(ring_diagram(stage_state, cluster, placement, ring_geometry, geometry))
         }
-        DiagramKind::Map(frame, columns, step) => {
-            EitherOf4::B(slot_map(stage_state, placement, *frame, *columns, *step, geometry))
+        DiagramKind::SlotMap { frame, columns, stride } => {
+            EitherOf4::B(slot_map(stage_state, placement, *frame, *columns, *stride, geometry))
         }
         DiagramKind::Ranges(bars) => EitherOf4::C(ranges(stage_state, placement, bars, geometry)),
         DiagramKind::Bars => EitherOf4::D(drop_target(geometry.frame)),
@@ -60,69 +60,72 @@ fn ring_diagram(
     stage_state: StageState,
     cluster: usize,
     placement: &AnalysisView,
-    place: &RingGeometry,
+    ring_geometry: &RingGeometry,
     geometry: &Geometry,
 ) -> impl IntoView + use<> {
     let (center, radius) = geometry.ring;
-    let band = place.band;
+    let band_width = ring_geometry.band_width;
     let points: Vec<(u64, usize)> = placement
         .points
         .iter()
         .filter_map(|(position, node)| Some((*position, index_of(placement, *node)?)))
         .collect();
     // One path per node, or per hue if there are many nodes.
-    let crowded = geometry.marks.is_empty() || stage_state.is_crowded(placement);
+    let merge_by_hue = geometry.node_bounds.is_empty() || stage_state.has_too_many_nodes(placement);
     let slices = ring::token_slices(&points);
-    let owners = if crowded { MERGED_RING_HUES } else { placement.nodes.len() };
-    let mut arcs = vec![String::new(); owners];
+    let path_count = if merge_by_hue { MERGED_RING_HUES } else { placement.nodes.len() };
+    let mut arcs = vec![String::new(); path_count];
     let mut start = slices.first().map_or(0.0, |slice| slice.start);
     for slice in &slices {
         // With many nodes, slices that share a pixel are merged into the last one.
-        if crowded && (0.0..1.0).contains(&((slice.end - start) * radius)) {
+        if merge_by_hue && (0.0..1.0).contains(&((slice.end - start) * radius)) {
             continue;
         }
         let start = std::mem::replace(&mut start, slice.end);
         ring::push_sector(
-            &mut arcs[slice.owner % owners],
+            &mut arcs[slice.owner % path_count],
             center,
-            radius - band / 2.0,
-            radius + band / 2.0,
-            if crowded { start.min(slice.start) } else { slice.start },
+            radius - band_width / 2.0,
+            radius + band_width / 2.0,
+            if merge_by_hue { start.min(slice.start) } else { slice.start },
             slice.end,
         );
     }
     let dense = slices.len() > 300 && geometry.zoom < 4.0;
     let show_density = placement.keys as usize > MAX_KEY_DOTS;
-    let max = if show_density { (MAX_KEY_DOTS as f64 * geometry.zoom) as usize } else { MAX_KEY_DOTS };
-    let inside = radius - band / 2.0;
+    let sample_count =
+        if show_density { (MAX_KEY_DOTS as f64 * geometry.zoom) as usize } else { MAX_KEY_DOTS };
+    let inner_radius = radius - band_width / 2.0;
     let dots = if !stage_state.is_thumbnail && (!show_density || geometry.zoom > 1.0) {
-        stage_state.player.read(|session| view_model::sample_keys(session, cluster, max.min(200_000)))
+        stage_state
+            .player
+            .read(|session| view_model::sample_keys(session, cluster, sample_count.min(200_000)))
     } else {
         Vec::new()
     };
     // One path per hue for unmoved keys, then one per hue for moved keys.
-    let mut marks = vec![String::new(); 2 * ring::HUES];
+    let mut dot_paths = vec![String::new(); 2 * ring::HUES];
     for dot in &dots {
-        let at = geometry.ring_point(dot.position, band / 2.0 + 9.0);
-        if geometry.contains(at) {
-            let moved = if dot.node == dot.previous_node { 0 } else { ring::HUES };
-            marks[moved + dot.node.0 as usize % ring::HUES] +=
-                &format!("M{} {}h0", format_px(at.x), format_px(at.y));
+        let point = geometry.ring_point(dot.position, band_width / 2.0 + 9.0);
+        if geometry.contains(point) {
+            let path_offset = if dot.node == dot.previous_node { 0 } else { ring::HUES };
+            dot_paths[path_offset + dot.node.0 as usize % ring::HUES] +=
+                &format!("M{} {}h0", format_px(point.x), format_px(point.y));
         }
     }
     let weights: Vec<f64> = placement.density.iter().map(|count| f64::from(*count)).collect();
-    let fullest = weights.iter().copied().fold(0.0, f64::max);
+    let max_density = weights.iter().copied().fold(0.0, f64::max);
     let positions: Vec<u64> = placement.points.iter().map(|point| point.0).collect();
-    let clip = format!("lens-{cluster}");
-    let clipped = format!("url(#{clip})");
+    let clip_id = format!("lens-{cluster}");
+    let clip_url = format!("url(#{clip_id})");
     let frame = geometry.frame;
     let zoomed = geometry.zoom > 1.0;
     let (top, bottom) = if geometry.has_labels { (42.0, 70.0) } else { (0.0, 0.0) };
     view! {
         {zoomed.then(|| view! {
-            <clipPath id=clip><rect x=format_px(frame.x + 4.0) y=format_px(frame.y + top) width=format_px(frame.width - 8.0) height=format_px((frame.height - top - bottom).max(1.0))></rect></clipPath>
+            <clipPath id=clip_id><rect x=format_px(frame.x + 4.0) y=format_px(frame.y + top) width=format_px(frame.width - 8.0) height=format_px((frame.height - top - bottom).max(1.0))></rect></clipPath>
         })}
-        <g clip-path=zoomed.then_some(clipped)
+        <g clip-path=zoomed.then_some(clip_url)
             on:pointermove=move |event: PointerEvent| if !stage_state.is_thumbnail {
                 track_pinch(stage_state, center, &event, true);
                 super::key::select_nearest(stage_state, cluster, center, &event);
@@ -136,16 +139,16 @@ fn ring_diagram(
             // A zoomed ring fills its frame, so a pinch may start anywhere in it.
             {zoomed.then(|| drop_target(frame))}
             <circle class="survey-ground" data-role="survey-ground" cx=format_px(center.x) cy=format_px(center.y)
-                r=format_px(radius + band + place.node_radius)></circle>
+                r=format_px(radius + band_width + ring_geometry.node_radius)></circle>
             // A backdrop for arcs that are too thin to see.
             {(slices.len() > 4_000).then(|| view! {
-                <circle class="survey-thin" cx=format_px(center.x) cy=format_px(center.y) r=format_px(radius) stroke-width=format_px(band)></circle>
+                <circle class="survey-thin" cx=format_px(center.x) cy=format_px(center.y) r=format_px(radius) stroke-width=format_px(band_width)></circle>
             })}
             {arcs
                 .into_iter()
                 .enumerate()
                 .map(|(owner, path)| {
-                    let node = placement.nodes.get(owner).filter(|_| !crowded);
+                    let node = placement.nodes.get(owner).filter(|_| !merge_by_hue);
                     let title = node.map(|node| format!("{}: {} of the ring", node.name, unit::percent(f64::from(node.share) / 1e6)));
                     node_path(
                         if dense { "arc dense" } else { "arc" },
@@ -156,42 +159,42 @@ fn ring_diagram(
                 })
                 .collect_view()}
             {(positions.len() <= 400 || geometry.zoom > 3.0).then(|| view! {
-                <path class="arc-ticks" d=ring::ticks_path(&positions, center, inside - 2.0, radius + band / 2.0 + 2.0)></path>
+                <path class="arc-ticks" d=ring::ticks_path(&positions, center, inner_radius - 2.0, radius + band_width / 2.0 + 2.0)></path>
             })}
             {(show_density && !zoomed).then(|| view! {
-                <path class="survey-density" d=ring::density_path(&weights, center, inside - 2.0, radius * 0.22, fullest)></path>
+                <path class="survey-density" d=ring::density_path(&weights, center, inner_radius - 2.0, radius * 0.22, max_density)></path>
             })}
-            {marks
+            {dot_paths
                 .into_iter()
                 .enumerate()
                 .filter(|(_, path)| !path.is_empty())
-                .map(|(place, path)| {
-                    let class = match (place >= ring::HUES, radius < 80.0) {
+                .map(|(path_index, path)| {
+                    let class = match (path_index >= ring::HUES, radius < 80.0) {
                         (true, false) => "survey-dots moved",
                         (false, false) => "survey-dots",
                         (true, true) => "survey-dots moved fine",
                         (false, true) => "survey-dots fine",
                     };
-                    node_path(class, NodeId(place as u32), path, String::new())
+                    node_path(class, NodeId(path_index as u32), path, String::new())
                 })
                 .collect_view()}
-            {zoomed.then(|| token_labels(placement, geometry, radius + band / 2.0 + 14.0))}
+            {zoomed.then(|| token_labels(placement, geometry, radius + band_width / 2.0 + 14.0))}
         </g>
-        {(!zoomed).then(|| key_flows(placement, geometry, place.center))}
+        {(!zoomed).then(|| key_flows(placement, geometry, ring_geometry.center))}
     }
 }
 
 fn zoom_on_wheel(stage_state: StageState, center: Point, event: &WheelEvent) {
-    if let Some(at) = pointer_position(event) {
+    if let Some(point) = pointer_position(event) {
         event.prevent_default();
-        let angle = placement_layout::turn_fraction(at, center) * std::f64::consts::TAU;
+        let angle = placement_layout::circle_fraction(point, center) * std::f64::consts::TAU;
         let factor = if event.delta_y() < 0.0 { 1.25 } else { 0.8 };
         stage_state.ring_zoom.update(|ring_zoom| *ring_zoom = ring_zoom.zoom_by(factor, angle));
     }
 }
 
-fn track_pinch(stage_state: StageState, center: Point, event: &PointerEvent, down: bool) {
-    let Some(at) = pointer_position(event).filter(|_| event.pointer_type() == "touch") else {
+fn track_pinch(stage_state: StageState, center: Point, event: &PointerEvent, is_pressed: bool) {
+    let Some(point) = pointer_position(event).filter(|_| event.pointer_type() == "touch") else {
         return;
     };
     let distance = |touches: &[Touch]| match touches {
@@ -200,28 +203,34 @@ fn track_pinch(stage_state: StageState, center: Point, event: &PointerEvent, dow
     };
     let mut touches = stage_state.touches.get_untracked();
     let before = distance(&touches);
-    let touch = Touch { pointer_id: event.pointer_id(), position: at };
+    let touch = Touch { pointer_id: event.pointer_id(), position: point };
     match touches.iter().position(|other| other.pointer_id == touch.pointer_id) {
-        Some(index) if down => touches[index] = touch,
+        Some(index) if is_pressed => touches[index] = touch,
         Some(index) => drop(touches.remove(index)),
-        None if down && touches.len() < 2 => touches.push(touch),
+        None if is_pressed && touches.len() < 2 => touches.push(touch),
         None => {}
     }
     if let (Some(before), Some(now), [first, second]) = (before, distance(&touches), &touches[..]) {
         let middle = first.position.lerp(second.position, 0.5);
-        let angle = placement_layout::turn_fraction(middle, center) * std::f64::consts::TAU;
-        stage_state.ring_zoom.update(|ring_zoom| *ring_zoom = ring_zoom.zoom_by(now / before.max(1.0), angle));
+        let angle = placement_layout::circle_fraction(middle, center) * std::f64::consts::TAU;
+        stage_state
+            .ring_zoom
+            .update(|ring_zoom| *ring_zoom = ring_zoom.zoom_by(now / before.max(1.0), angle));
     }
     stage_state.touches.set(touches);
 }
 
 /// Labels the visible tokens with their node, unless there are too many.
-fn token_labels(placement: &AnalysisView, geometry: &Geometry, radius: f64) -> impl IntoView + use<> {
+fn token_labels(
+    placement: &AnalysisView,
+    geometry: &Geometry,
+    radius: f64,
+) -> impl IntoView + use<> {
     let visible: Vec<_> = placement
         .points
         .iter()
         .map(|(position, node)| (geometry.ring.0.polar(ring_angle(*position), radius), *node))
-        .filter(|(at, _)| geometry.contains(*at))
+        .filter(|(point, _)| geometry.contains(*point))
         .take(MAX_TOKEN_LABELS + 1)
         .collect();
     if visible.len() > MAX_TOKEN_LABELS {
@@ -229,30 +238,34 @@ fn token_labels(placement: &AnalysisView, geometry: &Geometry, radius: f64) -> i
     }
     visible
         .into_iter()
-        .filter_map(|(at, node)| {
+        .filter_map(|(point, node)| {
             let load = placement.nodes.get(index_of(placement, node)?)?;
-            Some(svg_label("inner-name", at.x, at.y + 4.0, load.name.clone()))
+            Some(svg_label("inner-name", point.x, point.y + 4.0, load.name.clone()))
         })
         .collect()
 }
 
 /// Draws the keys moved by the last change as chords between nodes.
-fn key_flows(placement: &AnalysisView, geometry: &Geometry, center: Point) -> impl IntoView + use<> {
+fn key_flows(
+    placement: &AnalysisView,
+    geometry: &Geometry,
+    center: Point,
+) -> impl IntoView + use<> {
     let max = placement.moves.iter().map(|(_, _, count)| *count).max().unwrap_or(0).max(1);
-    let spot = |name: &str| {
+    let node_center = |name: &str| {
         let index = placement.nodes.iter().position(|node| node.name == name)?;
-        geometry.marks.get(index).map(|frame| frame.center())
+        geometry.node_bounds.get(index).map(|frame| frame.center())
     };
-    let mut pairs: Vec<_> = placement.moves.iter().collect();
-    pairs.sort_by_key(|(_, _, count)| std::cmp::Reverse(*count));
-    pairs.truncate(MAX_FLOWS);
-    let crowded = pairs.len() > MAX_FLOW_LABELS * 3;
-    pairs
+    let mut flows: Vec<_> = placement.moves.iter().collect();
+    flows.sort_by_key(|(_, _, count)| std::cmp::Reverse(*count));
+    flows.truncate(MAX_FLOWS);
+    let too_many_to_label = flows.len() > MAX_FLOW_LABELS * 3;
+    flows
         .into_iter()
         .enumerate()
-        .filter_map(|(place, (from, to, count))| {
+        .filter_map(|(rank, (from, to, count))| {
             // A removed node is placed at the center.
-            let (a, b) = (spot(from).unwrap_or(center), spot(to).unwrap_or(center));
+            let (a, b) = (node_center(from).unwrap_or(center), node_center(to).unwrap_or(center));
             if a == b {
                 return None;
             }
@@ -260,12 +273,12 @@ fn key_flows(placement: &AnalysisView, geometry: &Geometry, center: Point) -> im
             let width = 1.0 + 7.0 * f64::from(*count) / f64::from(max);
             let middle = chord.at(0.5);
             // A label must not overlap a node.
-            let is_free = || geometry.marks.iter().all(|it| it.center().distance(middle) > 28.0);
+            let clears_nodes = || geometry.node_bounds.iter().all(|it| it.center().distance(middle) > 28.0);
             let title = format!("{} keys from {from} to {to}", unit::with_commas(u64::from(*count)));
             Some(view! {
                 <g class="survey-stream" data-role="survey-stream" data-count=*count>
                     <path class="stream-bed" d=chord.curved_path(center, 0.16) stroke-width=format_px(width)><title>{title}</title></path>
-                    {(geometry.has_labels && !crowded && place < MAX_FLOW_LABELS && geometry.ring.1 > 90.0 && is_free())
+                    {(geometry.has_labels && !too_many_to_label && rank < MAX_FLOW_LABELS && geometry.ring.1 > 90.0 && clears_nodes())
                         .then(|| svg_label("survey-count", middle.x, middle.y + 4.0, unit::count(f64::from(*count))))}
                 </g>
             })
@@ -278,18 +291,18 @@ fn slot_map(
     placement: &AnalysisView,
     frame: Rect,
     columns: usize,
-    step: usize,
+    stride: usize,
     geometry: &Geometry,
 ) -> impl IntoView + use<> {
     let owners: Vec<usize> = placement
         .slot_owners
         .iter()
-        .step_by(step.max(1))
+        .step_by(stride.max(1))
         .map(|node| index_of(placement, *node).unwrap_or(usize::MAX))
         .collect();
-    let caption = if step > 1 {
+    let caption = if stride > 1 {
         format!(
-            "{} slots, sampled 1 in {step}, row by row",
+            "{} slots, sampled 1 in {stride}, row by row",
             unit::with_commas(placement.slot_owners.len() as u64)
         )
     } else {
@@ -298,13 +311,13 @@ fn slot_map(
     let names = geometry.has_labels.then(|| run_labels(placement, &owners, columns, frame));
     view! {
         {drop_target(geometry.frame)}
-        {if stage_state.is_crowded(placement) {
-            let known = |owner: &usize| if *owner < placement.nodes.len() { owner % ring::HUES } else { *owner };
-            let hues: Vec<usize> = owners.iter().map(known).collect();
+        {if stage_state.has_too_many_nodes(placement) {
+            let hue_index = |owner: &usize| if *owner < placement.nodes.len() { owner % ring::HUES } else { *owner };
+            let hues: Vec<usize> = owners.iter().map(hue_index).collect();
             Either::Left(paths_by_hue("survey-cells", &|hue| placement_layout::cells_path(&hues, hue, columns, frame)))
         } else {
-            let all = placement.nodes.iter().enumerate();
-            Either::Right(all.map(|(owner, node)| node_path("survey-cells", node.node, placement_layout::cells_path(&owners, owner, columns, frame), node.name.clone()))
+            let nodes = placement.nodes.iter().enumerate();
+            Either::Right(nodes.map(|(owner, node)| node_path("survey-cells", node.node, placement_layout::cells_path(&owners, owner, columns, frame), node.name.clone()))
                 .collect_view())
         }}
         {names}
@@ -323,23 +336,25 @@ fn run_labels(
     let width = frame.width / columns as f64;
     let height = frame.height / owners.len().div_ceil(columns).max(1) as f64;
     let mut names = Vec::new();
-    let mut at = 0;
-    while at < owners.len() {
-        let run = owners[at..].iter().take_while(|one| **one == owners[at]).count();
-        let middle = at + run / 2;
+    let mut run_start = 0;
+    while run_start < owners.len() {
+        let run_length =
+            owners[run_start..].iter().take_while(|owner| **owner == owners[run_start]).count();
+        let middle = run_start + run_length / 2;
         let (row, column) = (middle / columns, middle % columns);
         // Only the part of the run in its middle row can hold the label.
-        let visible = (at + run).min((row + 1) * columns) - at.max(row * columns);
-        let high = height * (run as f64 / columns as f64).max(1.0);
-        if high >= 12.0
+        let visible =
+            (run_start + run_length).min((row + 1) * columns) - run_start.max(row * columns);
+        let run_height = height * (run_length as f64 / columns as f64).max(1.0);
+        if run_height >= 12.0
             && visible as f64 * width > 26.0
-            && let Some(node) = placement.nodes.get(owners[at])
+            && let Some(node) = placement.nodes.get(owners[run_start])
         {
             let x = frame.x + (column as f64 + 0.5) * width;
             let y = frame.y + (row as f64 + 0.5) * height + 4.0;
             names.push(svg_label("survey-label", x, y, node.name.clone()));
         }
-        at += run;
+        run_start += run_length;
     }
     names
 }
@@ -350,36 +365,38 @@ fn ranges(
     bars: &[Rect],
     geometry: &Geometry,
 ) -> impl IntoView + use<> {
-    if stage_state.is_crowded(placement) {
-        let owner =
-            |at: usize| placement.ranges.get(at).map(|range| range.node.0 as usize % ring::HUES);
-        let cells =
-            paths_by_hue("survey-cells", &|hue| rects_path(bars, |at| owner(at) == Some(hue)));
+    if stage_state.has_too_many_nodes(placement) {
+        let owner = |index: usize| {
+            placement.ranges.get(index).map(|range| range.node.0 as usize % ring::HUES)
+        };
+        let cells = paths_by_hue("survey-cells", &|hue| {
+            rects_path(bars, |point| owner(point) == Some(hue))
+        });
         return Either::Left((drop_target(geometry.frame), cells));
     }
-    let one = |range: &view_model::KeyRangeView, bar: &Rect| {
+    let range_bar = |range: &view_model::KeyRangeView, bar: &Rect| {
         let owner = index_of(placement, range.node).and_then(|index| placement.nodes.get(index));
         let name = owner.map_or("", |node| &node.name);
-        let (x, wide) = (bar.center().x, geometry.has_labels && bar.width > 26.0);
+        let (x, fits_labels) = (bar.center().x, geometry.has_labels && bar.width > 26.0);
         let start = if range.start.is_empty() { "–" } else { &range.start };
         let title =
             format!("from {start}: {} keys on {name}", unit::with_commas(u64::from(range.keys)));
         let path = rects_path(&[*bar], |_| true);
-        let (count, room) = (start.chars().count(), (bar.width / 6.6) as usize);
+        let (count, max_chars) = (start.chars().count(), (bar.width / 6.6) as usize);
         let tail: String =
-            start.chars().skip(count.saturating_sub(room.saturating_sub(1))).collect();
-        let short_start = if count > room { format!("…{tail}") } else { start.to_owned() };
-        let foot = bar.y + bar.height + 12.0;
+            start.chars().skip(count.saturating_sub(max_chars.saturating_sub(1))).collect();
+        let short_start = if count > max_chars { format!("…{tail}") } else { start.to_owned() };
+        let label_y = bar.y + bar.height + 12.0;
         view! {
             <g data-role="range" data-start=range.start.clone()>
                 {node_path("survey-cells", range.node, path, title)}
-                {wide.then(|| svg_label("survey-note", x, foot, short_start))}
-                {wide.then(|| svg_label("survey-note strong", x, bar.y - 4.0, unit::count(f64::from(range.keys))))}
-                {(wide && bar.height > 18.0).then(|| svg_label("survey-label", x, bar.y + bar.height - 5.0, name.to_owned()))}
+                {fits_labels.then(|| svg_label("survey-note", x, label_y, short_start))}
+                {fits_labels.then(|| svg_label("survey-note strong", x, bar.y - 4.0, unit::count(f64::from(range.keys))))}
+                {(fits_labels && bar.height > 18.0).then(|| svg_label("survey-label", x, bar.y + bar.height - 5.0, name.to_owned()))}
             </g>
         }
     };
-    let ranges = placement.ranges.iter().zip(bars).map(|(range, bar)| one(range, bar));
+    let ranges = placement.ranges.iter().zip(bars).map(|(range, bar)| range_bar(range, bar));
     Either::Right((drop_target(geometry.frame), ranges.collect_view()))
 }
 
@@ -392,39 +409,39 @@ pub(super) fn node_shape(
 ) -> impl IntoView + use<> {
     let load = &placement.nodes[index];
     let keys = unit::count(f64::from(load.keys));
-    let at = frame.center();
-    if let DiagramKind::Ring(place) = &geometry.diagram {
-        let spot = &place.nodes[index];
-        let name = place.name_font_size(&load.name).map(|size| view! {
-            <text class="node-name" text-anchor="middle" x=format_px(at.x) y=format_px(at.y + size * 0.36) style:font-size=format!("{}px", format_px(size))>{load.name.clone()}</text>
+    let point = frame.center();
+    if let DiagramKind::Ring(ring_geometry) = &geometry.diagram {
+        let node_position = &ring_geometry.nodes[index];
+        let name = ring_geometry.name_font_size(&load.name).map(|size| view! {
+            <text class="node-name" text-anchor="middle" x=format_px(point.x) y=format_px(point.y + size * 0.36) style:font-size=format!("{}px", format_px(size))>{load.name.clone()}</text>
         });
         let share = unit::percent(f64::from(load.share) / 1e6);
-        let show_metrics = geometry.has_labels && place.show_labels;
+        let show_metrics = geometry.has_labels && ring_geometry.show_labels;
         return Either::Left(view! {
-            <circle class="node-halo" cx=format_px(at.x) cy=format_px(at.y) r=format_px(place.node_radius + 6.0)></circle>
-            <circle class="node-disk" cx=format_px(at.x) cy=format_px(at.y) r=format_px(place.node_radius)></circle>
+            <circle class="node-halo" cx=format_px(point.x) cy=format_px(point.y) r=format_px(ring_geometry.node_radius + 6.0)></circle>
+            <circle class="node-disk" cx=format_px(point.x) cy=format_px(point.y) r=format_px(ring_geometry.node_radius)></circle>
             {name}
             {show_metrics.then(|| view! {
-                <text class="node-figure" text-anchor=spot.anchor x=format_px(spot.label.x) y=format_px(spot.label.y)>
+                <text class="node-figure" text-anchor=node_position.anchor x=format_px(node_position.label.x) y=format_px(node_position.label.y)>
                     <tspan>{format!("{keys} keys")}</tspan>
-                    <tspan class="node-doing" x=format_px(spot.label.x) dy="1.25em">{share}</tspan>
+                    <tspan class="node-doing" x=format_px(node_position.label.x) dy="1.25em">{share}</tspan>
                 </text>
             })}
         });
     }
-    let wide = geometry.has_labels && frame.width > 15.0;
-    let named = wide && frame.width * 1.2 > 7.4 * load.name.chars().count() as f64;
+    let fits_labels = geometry.has_labels && frame.width > 15.0;
+    let fits_name = fits_labels && frame.width * 1.2 > 7.4 * load.name.chars().count() as f64;
     Either::Right(view! {
         <rect class="node-halo" x=format_px(frame.x - 3.0) y=format_px(frame.y - 3.0) width=format_px(frame.width + 6.0) height=format_px(frame.height + 6.0) rx="3"></rect>
         <rect class="survey-bar" x=format_px(frame.x) y=format_px(frame.y) width=format_px(frame.width) height=format_px(frame.height)></rect>
-        {named.then(|| svg_label("node-name survey-name", at.x, geometry.baseline + 13.0, load.name.clone()))}
-        {(wide && frame.width > 30.0).then(|| svg_label("survey-note strong", at.x, frame.y - 4.0, keys))}
+        {fits_name.then(|| svg_label("node-name survey-name", point.x, geometry.baseline + 13.0, load.name.clone()))}
+        {(fits_labels && frame.width > 30.0).then(|| svg_label("survey-note strong", point.x, frame.y - 4.0, keys))}
     })
 }
 
-pub(super) fn rects_path(frames: &[Rect], wanted: impl Fn(usize) -> bool) -> String {
+pub(super) fn rects_path(frames: &[Rect], include: impl Fn(usize) -> bool) -> String {
     let mut path = String::new();
-    for (_, bar) in frames.iter().enumerate().filter(|(at, _)| wanted(*at)) {
+    for (_, bar) in frames.iter().enumerate().filter(|(index, _)| include(*index)) {
         let (x, y, width, height) =
             (format_px(bar.x), format_px(bar.y), format_px(bar.width), format_px(bar.height));
         path += &format!("M{x} {y}h{width}v{height}h-{width}z");
@@ -436,8 +453,8 @@ pub(super) fn paths_by_hue(
     class: &'static str,
     path: &dyn Fn(usize) -> String,
 ) -> impl IntoView + use<> {
-    let one = |hue: usize| {
+    let hue_path = |hue: usize| {
         view! { <path class=class d=path(hue) style=("--hue", format!("var(--node-{})", hue + 1))></path> }
     };
-    (0..ring::HUES).map(one).collect_view()
+    (0..ring::HUES).map(hue_path).collect_view()
 }

@@ -13,7 +13,7 @@ pub struct Drag {
     /// The statement added on drop.
     pub statement: String,
     /// Whether the node is dragged off a diagram rather than onto one.
-    pub removes: bool,
+    pub removes_node: bool,
     origin: (f64, f64),
     /// Pointer position in viewport coordinates.
     pub position: (f64, f64),
@@ -33,7 +33,7 @@ impl DragController {
         Self { drag: RwSignal::new(None), dropped: RwSignal::new(false) }
     }
 
-    pub fn start(self, event: &PointerEvent, statement: String, removes: bool) {
+    pub fn start(self, event: &PointerEvent, statement: String, removes_node: bool) {
         if event.button() != 0 {
             return;
         }
@@ -45,7 +45,7 @@ impl DragController {
         self.dropped.set(false);
         self.drag.set(Some(Drag {
             statement,
-            removes,
+            removes_node,
             origin: position,
             position,
             past_threshold: false,
@@ -59,7 +59,7 @@ impl DragController {
         let (x, y) = (position.0 - drag.origin.0, position.1 - drag.origin.1);
         drag.past_threshold |= x * x + y * y > DRAG_THRESHOLD_PX * DRAG_THRESHOLD_PX;
         drag.position = position;
-        drag.can_drop = drag.past_threshold && is_over_diagram(position) != drag.removes;
+        drag.can_drop = drag.past_threshold && is_over_diagram(position) != drag.removes_node;
         self.drag.set(Some(drag));
     }
 
@@ -75,9 +75,9 @@ impl DragController {
     /// Whether the current click merely ends a drag. Clears the flag.
     #[must_use]
     pub fn was_drag(self) -> bool {
-        let was = self.dropped.get_untracked();
+        let was_dropped = self.dropped.get_untracked();
         self.dropped.set(false);
-        was
+        was_dropped
     }
 }
 

@@ -1,13 +1,13 @@
 //! The geometry of one placement: title, diagram, nodes and metrics.
 
 use shardlab_lab_placement::view_model::AnalysisView;
-use shardlab_layout::place::{self, RingGeometry};
+use shardlab_layout::placement_analysis::{self as placement_layout, MAX_CELLS, RingZoom};
 use shardlab_layout::point::{Point, Rect, ring_angle};
 use shardlab_layout::ring;
-use shardlab_layout::survey::{self as placement_layout, MAX_CELLS, RingZoom};
+use shardlab_layout::ring_layout::{self, RingGeometry};
 use shardlab_ui::player::session::NodeId;
 
-pub const MAX_RING_MARKS: usize = 64;
+pub const MAX_RING_NODES: usize = 64;
 const TITLE_HEIGHT: f64 = 44.0;
 const METRICS_HEIGHT: f64 = 66.0;
 
@@ -15,7 +15,11 @@ const METRICS_HEIGHT: f64 = 66.0;
 pub enum DiagramKind {
     Ring(RingGeometry),
     /// A grid of hash slots that shows one slot in every `stride`.
-    Map(Rect, usize, usize),
+    SlotMap {
+        frame: Rect,
+        columns: usize,
+        stride: usize,
+    },
     Ranges(Vec<Rect>),
     /// Node bars only.
     Bars,
@@ -26,7 +30,7 @@ pub struct Geometry {
     pub frame: Rect,
     pub diagram: DiagramKind,
     /// The bounding box of each node.
-    pub marks: Vec<Rect>,
+    pub node_bounds: Vec<Rect>,
     /// The y coordinate on which node bars stand.
     pub baseline: f64,
     pub has_labels: bool,
@@ -39,25 +43,30 @@ pub struct Geometry {
 
 impl Geometry {
     #[must_use]
-    pub fn new(placement: &AnalysisView, frame: Rect, is_thumbnail: bool, ring_zoom: RingZoom) -> Self {
+    pub fn new(
+        placement: &AnalysisView,
+        frame: Rect,
+        is_thumbnail: bool,
+        ring_zoom: RingZoom,
+    ) -> Self {
         let has_labels = !is_thumbnail && frame.height > 190.0 && frame.width > 120.0;
         let compact = !is_thumbnail && !has_labels && frame.height > 70.0;
-        let (above, below) = match (has_labels, compact) {
+        let (top_margin, bottom_margin) = match (has_labels, compact) {
             (true, _) => (TITLE_HEIGHT, METRICS_HEIGHT),
             (_, true) => (20.0, 22.0),
             _ => (6.0, 6.0),
         };
         let inner = Rect {
             x: frame.x + 16.0,
-            y: frame.y + above,
+            y: frame.y + top_margin,
             width: (frame.width - 32.0).max(20.0),
-            height: (frame.height - above - below).max(20.0),
+            height: (frame.height - top_margin - bottom_margin).max(20.0),
         };
         let count = placement.nodes.len();
         let mut geometry = Self {
             frame,
             diagram: DiagramKind::Bars,
-            marks: Vec::new(),
+            node_bounds: Vec::new(),
             baseline: inner.y + inner.height,
             has_labels,
             compact,
@@ -65,62 +74,66 @@ impl Geometry {
             zoom: 1.0,
         };
         if !placement.points.is_empty() {
-            let shown = if count > MAX_RING_MARKS { 0 } else { count };
+            let drawn_nodes = if count > MAX_RING_NODES { 0 } else { count };
             // With one token per node, draw each node at its token. Otherwise space them evenly.
-            let mut angles = ring::even_angles(shown);
-            if placement.points.len() == shown {
+            let mut angles = ring::even_angles(drawn_nodes);
+            if placement.points.len() == drawn_nodes {
                 for (position, node) in &placement.points {
                     if let Some(index) = index_of(placement, *node) {
                         angles[index] = ring_angle(*position);
                     }
                 }
             }
-            let place = place::fit(inner, 0.0, &angles);
-            geometry.ring = ring_zoom.apply(place.center, place.radius);
+            let ring_geometry = ring_layout::fit(inner, 0.0, &angles);
+            geometry.ring = ring_zoom.apply(ring_geometry.center, ring_geometry.radius);
             geometry.zoom = ring_zoom.zoom;
-            let side = place.node_radius;
-            let around = |at: Point| Rect {
-                x: at.x - side,
-                y: at.y - side,
-                width: side * 2.0,
-                height: side * 2.0,
+            let radius = ring_geometry.node_radius;
+            let bounds_around = |at: Point| Rect {
+                x: at.x - radius,
+                y: at.y - radius,
+                width: radius * 2.0,
+                height: radius * 2.0,
             };
-            geometry.marks = place.nodes.iter().map(|spot| around(spot.at)).collect();
-            geometry.diagram = DiagramKind::Ring(place);
+            geometry.node_bounds =
+                ring_geometry.nodes.iter().map(|node| bounds_around(node.center)).collect();
+            geometry.diagram = DiagramKind::Ring(ring_geometry);
             return geometry;
         }
         let label_height = if has_labels { 16.0 } else { 0.0 };
         let has_partitions = !placement.slot_owners.is_empty() || !placement.ranges.is_empty();
-        let upper = Rect { height: inner.height * 0.6 - label_height, ..inner };
+        let partition_area = Rect { height: inner.height * 0.6 - label_height, ..inner };
         if !placement.slot_owners.is_empty() {
-            let step = placement.slot_owners.len().div_ceil(MAX_CELLS);
-            let columns = placement_layout::columns(placement.slot_owners.len().div_ceil(step), upper);
-            geometry.diagram = DiagramKind::Map(upper, columns, step);
+            let stride = placement.slot_owners.len().div_ceil(MAX_CELLS);
+            let columns = placement_layout::columns(
+                placement.slot_owners.len().div_ceil(stride),
+                partition_area,
+            );
+            geometry.diagram = DiagramKind::SlotMap { frame: partition_area, columns, stride };
         } else if !placement.ranges.is_empty() {
             let counts: Vec<u32> = placement.ranges.iter().map(|range| range.keys).collect();
-            let top = Rect {
-                y: upper.y + label_height,
-                height: upper.height - label_height * 2.0,
-                ..upper
+            let range_area = Rect {
+                y: partition_area.y + label_height,
+                height: partition_area.height - label_height * 2.0,
+                ..partition_area
             };
-            geometry.diagram = DiagramKind::Ranges(placement_layout::bars(&counts, top));
+            geometry.diagram = DiagramKind::Ranges(placement_layout::bars(&counts, range_area));
         }
         let start = if has_partitions { inner.height * 0.6 + label_height } else { label_height };
-        let lower = Rect {
+        let node_area = Rect {
             y: inner.y + start,
             height: (inner.height - start - label_height).max(10.0),
             ..inner
         };
-        geometry.baseline = lower.y + lower.height;
+        geometry.baseline = node_area.y + node_area.height;
         let key_counts: Vec<u32> = placement.nodes.iter().map(|node| node.keys).collect();
-        geometry.marks = placement_layout::bars(&key_counts, lower);
+        geometry.node_bounds = placement_layout::bars(&key_counts, node_area);
         geometry
     }
 
-    /// The point for a hash position, `inwards` pixels inside the ring.
+    /// The point for a hash position, `inset` pixels inside the ring.
     #[must_use]
-    pub fn ring_point(&self, position: u64, inwards: f64) -> Point {
-        self.ring.0.polar(ring_angle(position), self.ring.1 - inwards)
+    pub fn ring_point(&self, position: u64, inset: f64) -> Point {
+        self.ring.0.polar(ring_angle(position), self.ring.1 - inset)
     }
 
     #[must_use]

@@ -21,11 +21,13 @@ struct NodeDetails {
     keys_lost: u64,
 }
 
-fn find_node(player: Player, full: &str) -> Option<NodeDetails> {
-    placements(player).with(|all| {
-        all.iter().find_map(|(_, placement)| {
-            let node =
-                placement.nodes.iter().find(|node| full_name(placement, &node.name) == full)?;
+fn find_node(player: Player, qualified_name: &str) -> Option<NodeDetails> {
+    placements(player).with(|placements| {
+        placements.iter().find_map(|(_, placement)| {
+            let node = placement
+                .nodes
+                .iter()
+                .find(|node| full_name(placement, &node.name) == qualified_name)?;
             let incoming = placement.moves.iter().filter(|(_, to, _)| *to == node.name);
             let outgoing = placement.moves.iter().filter(|(from, ..)| *from == node.name);
             Some(NodeDetails {
@@ -40,10 +42,11 @@ fn find_node(player: Player, full: &str) -> Option<NodeDetails> {
 
 /// Whether the name belongs to a placement, even if the node is currently absent.
 #[must_use]
-pub fn is_placement_node(player: Player, full: &str) -> bool {
-    let cluster = full.split_once('.').map_or("", |(cluster, _)| cluster);
-    placements(player)
-        .with_untracked(|all| all.iter().any(|(_, placement)| placement.name == cluster))
+pub fn is_placement_node(player: Player, qualified_name: &str) -> bool {
+    let cluster = qualified_name.split_once('.').map_or("", |(cluster, _)| cluster);
+    placements(player).with_untracked(|placements| {
+        placements.iter().any(|(_, placement)| placement.name == cluster)
+    })
 }
 
 #[component]
@@ -52,11 +55,14 @@ pub fn PlacementNodePanel(
     /// The qualified node name.
     name: String,
 ) -> impl IntoView {
-    let (wanted, heading) = (name.clone(), name.clone());
-    let details = Memo::new(move |_| find_node(player, &wanted));
-    let several = Memo::new(move |_| placements(player).with(|all| all.len() > 1));
+    let (qualified_name, heading) = (name.clone(), name.clone());
+    let details = Memo::new(move |_| find_node(player, &qualified_name));
+    let has_multiple_placements =
+        Memo::new(move |_| placements(player).with(|placements| placements.len() > 1));
     let rows = Memo::new(move |_| {
-        let Some(NodeDetails { node, keys_gained, keys_lost, .. }) = details.get() else { return Vec::new() };
+        let Some(NodeDetails { node, keys_gained, keys_lost, .. }) = details.get() else {
+            return Vec::new();
+        };
         let mut rows = vec![
             ("Keys".to_owned(), unit::with_commas(u64::from(node.keys))),
             ("Share of key space".to_owned(), unit::percent(f64::from(node.share) / 1e6)),
@@ -75,16 +81,20 @@ pub fn PlacementNodePanel(
         rows
     });
     let actions = Memo::new(move |_| {
-        let Some(NodeDetails { placement_name, node, .. }) = details.get() else { return Vec::new() };
+        let Some(NodeDetails { placement_name, node, .. }) = details.get() else {
+            return Vec::new();
+        };
         let mut list = vec![action("Remove", "leave", format!("leave {}", node.name))];
-        if several.get() && !placement_name.is_empty() {
+        if has_multiple_placements.get() && !placement_name.is_empty() {
             let text = format!("Remove from {placement_name} only");
             list.push(action(&text, "leave", format!("leave {placement_name}.{}", node.name)));
         }
         list
     });
     let weight = move || {
-        unit::significant(details.get().map_or(1.0, |NodeDetails { node, .. }| f64::from(node.weight) / 100.0))
+        unit::significant(
+            details.get().map_or(1.0, |NodeDetails { node, .. }| f64::from(node.weight) / 100.0),
+        )
     };
     let set_weight = move |event: Event| {
         if let Some(NodeDetails { node, .. }) = details.get_untracked() {

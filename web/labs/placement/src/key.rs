@@ -6,8 +6,8 @@ use web_sys::PointerEvent;
 use super::geometry::{DiagramKind, Geometry};
 use super::{StageState, svg_label};
 use shardlab_lab_placement::view_model::{self, AnalysisView};
+use shardlab_layout::placement_analysis as placement_layout;
 use shardlab_layout::point::{Point, Rect, format_px};
-use shardlab_layout::survey as placement_layout;
 use shardlab_ui::cluster::pointer_position;
 use shardlab_ui::player::Player;
 use shardlab_ui::player::session::KeyLookupView;
@@ -33,53 +33,53 @@ pub(super) fn highlight(
     geometry: &Geometry,
 ) -> Option<impl IntoView + use<>> {
     let key = player.lookup_key.get();
-    let found = locate(player, cluster, &key)?;
-    let frame_of = |name: &str| {
+    let location = locate(player, cluster, &key)?;
+    let node_bounds = |name: &str| {
         let name = short_name(name);
         let index = placement.nodes.iter().position(|node| node.name == name)?;
-        geometry.marks.get(index).copied()
+        geometry.node_bounds.get(index).copied()
     };
-    let owner = frame_of(&found.owner);
-    let place = match &geometry.diagram {
-        DiagramKind::Ring(_) => Some(geometry.ring_point(found.position, 0.0)),
-        DiagramKind::Map(frame, columns, step) => {
-            let at = found.position as usize / step;
-            let rows = placement.slot_owners.len().div_ceil(*step).div_ceil(*columns).max(1);
+    let owner = node_bounds(&location.owner);
+    let key_point = match &geometry.diagram {
+        DiagramKind::Ring(_) => Some(geometry.ring_point(location.position, 0.0)),
+        DiagramKind::SlotMap { frame, columns, stride } => {
+            let cell_index = location.position as usize / stride;
+            let rows = placement.slot_owners.len().div_ceil(*stride).div_ceil(*columns).max(1);
             Some(Point::new(
-                frame.x + (at % columns) as f64 * frame.width / *columns as f64 + 3.0,
-                frame.y + ((at / columns) as f64 + 0.5) * frame.height / rows as f64,
+                frame.x + (cell_index % columns) as f64 * frame.width / *columns as f64 + 3.0,
+                frame.y + ((cell_index / columns) as f64 + 0.5) * frame.height / rows as f64,
             ))
         }
-        DiagramKind::Ranges(bars) => bars.get(found.position as usize).map(|bar| bar.center()),
+        DiagramKind::Ranges(bars) => bars.get(location.position as usize).map(|bar| bar.center()),
         DiagramKind::Bars => None,
     };
     let is_ring = matches!(geometry.diagram, DiagramKind::Ring(_));
-    let ring = |class: &'static str, frame: Rect| {
+    let outline = |class: &'static str, frame: Rect| {
         let padding = 4.0;
-        let corner = if is_ring { frame.width } else { 3.0 };
+        let corner_radius = if is_ring { frame.width } else { 3.0 };
         view! {
             <rect class=class x=format_px(frame.x - padding) y=format_px(frame.y - padding)
-                width=format_px(frame.width + padding * 2.0) height=format_px(frame.height + padding * 2.0) rx=format_px(corner)></rect>
+                width=format_px(frame.width + padding * 2.0) height=format_px(frame.height + padding * 2.0) rx=format_px(corner_radius)></rect>
         }
     };
     let show_owners = geometry.zoom <= 1.0;
     let center = geometry.frame.center().x;
-    let caption = if found.owner.is_empty() {
+    let caption = if location.owner.is_empty() {
         key
-    } else if found.replicas.is_empty() {
-        format!("{key} → {}", found.owner)
+    } else if location.replicas.is_empty() {
+        format!("{key} → {}", location.owner)
     } else {
-        format!("{key} → {}, replicas: {}", found.owner, found.replicas.join(", "))
+        format!("{key} → {}, replicas: {}", location.owner, location.replicas.join(", "))
     };
     Some(view! {
-        <g class="key-mark" data-role="key-mark" data-owner=found.owner.clone()>
-            {show_owners.then(|| found.replicas.iter().filter_map(|name| frame_of(name)).map(|frame| ring("key-copy", frame)).collect_view())}
-            {owner.filter(|_| show_owners).map(|frame| ring("key-owner", frame))}
-            {place.zip(owner).filter(|_| show_owners).map(|(from, frame)| {
+        <g class="key-mark" data-role="key-mark" data-owner=location.owner.clone()>
+            {show_owners.then(|| location.replicas.iter().filter_map(|name| node_bounds(name)).map(|frame| outline("key-copy", frame)).collect_view())}
+            {owner.filter(|_| show_owners).map(|frame| outline("key-owner", frame))}
+            {key_point.zip(owner).filter(|_| show_owners).map(|(from, frame)| {
                 let to = if is_ring { frame.center() } else { Point::new(frame.center().x, frame.y) };
                 view! { <path class="key-way" d=format!("M{} {}L{} {}", format_px(from.x), format_px(from.y), format_px(to.x), format_px(to.y))></path> }
             })}
-            {place.map(|at| view! { <path class="key-spot" d=format!("M{} {}l5 5l-5 5l-5 -5z", format_px(at.x), format_px(at.y - 5.0))></path> })}
+            {key_point.map(|at| view! { <path class="key-spot" d=format!("M{} {}l5 5l-5 5l-5 -5z", format_px(at.x), format_px(at.y - 5.0))></path> })}
             {geometry.has_labels.then(|| svg_label("key-words", center, geometry.frame.y + 52.0, super::truncate_to_width(caption, geometry.frame.width)))}
         </g>
     })
@@ -95,16 +95,17 @@ pub(super) fn select_nearest(
     let Some(at) = pointer_position(event) else { return };
     let player = stage_state.player;
     let ring_zoom = stage_state.ring_zoom.get_untracked();
-    let turn = placement_layout::turn_fraction(at, center);
-    let position = (turn * HASH_SPACE_SIZE) as u64;
+    let ring_fraction = placement_layout::circle_fraction(at, center);
+    let position = (ring_fraction * HASH_SPACE_SIZE) as u64;
     let sample_count = (500.0 * ring_zoom.zoom) as usize;
-    let dots = player.read(|session| {
+    let samples = player.read(|session| {
         view_model::sample_keys(session, cluster, sample_count.min(MAX_HOVER_SAMPLES))
     });
-    let near = placement_layout::nearest(dots.iter().map(|dot| dot.position), position);
-    if let Some(dot) = near.and_then(|near| dots.get(near))
-        && player.lookup_key.with_untracked(|key| *key != dot.key)
+    let nearest_index =
+        placement_layout::nearest(samples.iter().map(|sample| sample.position), position);
+    if let Some(sample) = nearest_index.and_then(|nearest_index| samples.get(nearest_index))
+        && player.lookup_key.with_untracked(|key| *key != sample.key)
     {
-        player.lookup_key.set(dot.key.clone());
+        player.lookup_key.set(sample.key.clone());
     }
 }

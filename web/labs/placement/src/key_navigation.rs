@@ -6,7 +6,7 @@ use web_sys::{FocusEvent, KeyboardEvent};
 
 use super::geometry::DiagramKind;
 use super::key::{HASH_SPACE_SIZE, locate};
-use super::{PlacementLayout, select};
+use super::{PlacementLayout, derive_from_layout};
 use shardlab_lab_placement::view_model::{self, AnalysisView, SampledKey};
 use shardlab_layout::point::format_px;
 use shardlab_layout::unit;
@@ -19,7 +19,7 @@ const MAX_SAMPLED_KEYS: usize = 300;
 fn ordered_keys(session: &Session, cluster: usize, placement: &AnalysisView) -> Vec<SampledKey> {
     let mut keys = view_model::sample_keys(session, cluster, MAX_SAMPLED_KEYS);
     if placement.ranges.is_empty() {
-        keys.sort_by_key(|dot| dot.position);
+        keys.sort_by_key(|sample| sample.position);
     } else {
         keys.sort_by(|a, b| a.key.cmp(&b.key));
     }
@@ -29,18 +29,20 @@ fn ordered_keys(session: &Session, cluster: usize, placement: &AnalysisView) -> 
 /// Arrows move to the adjacent key; Page Up and Page Down to the nearest key on another node.
 fn next_index(keys: &[SampledKey], from: Option<usize>, pressed: &str) -> Option<usize> {
     let last = keys.len().checked_sub(1)?;
-    let known =
+    let navigation_keys =
         ["ArrowRight", "ArrowUp", "ArrowLeft", "ArrowDown", "PageUp", "PageDown", "Home", "End"];
-    if !known.contains(&pressed) {
+    if !navigation_keys.contains(&pressed) {
         return None;
     }
     let Some(from) = from else { return Some(0) };
-    let other = |at: &usize| keys[*at].node != keys[from].node;
+    let is_on_other_node = |index: &usize| keys[*index].node != keys[from].node;
     Some(match pressed {
         "ArrowRight" | "ArrowUp" => (from + 1) % keys.len(),
         "ArrowLeft" | "ArrowDown" => from.checked_sub(1).unwrap_or(last),
-        "PageUp" => (from + 1..keys.len()).chain(0..from).find(other).unwrap_or(from),
-        "PageDown" => (0..from).rev().chain((from..keys.len()).rev()).find(other).unwrap_or(from),
+        "PageUp" => (from + 1..keys.len()).chain(0..from).find(is_on_other_node).unwrap_or(from),
+        "PageDown" => {
+            (0..from).rev().chain((from..keys.len()).rev()).find(is_on_other_node).unwrap_or(from)
+        }
         "End" => last,
         _ => 0,
     })
@@ -59,21 +61,26 @@ pub fn KeyNavigator(
             .map_or_else(Vec::new, |layout| ordered_keys(session, cluster, &layout.placement))
     });
     let position = Memo::new(move |_| {
-        player.lookup_key.with(|key| keys.read().iter().position(|dot| dot.key == *key))
+        player.lookup_key.with(|key| keys.read().iter().position(|sample| sample.key == *key))
     });
-    let description = select(layout, move |_, geometry| {
+    let description = derive_from_layout(layout, move |_, geometry| {
         let key = player.lookup_key.get();
-        let Some(location) = locate(player, cluster, &key) else { return "no key selected".to_owned() };
+        let Some(location) = locate(player, cluster, &key) else {
+            return "no key selected".to_owned();
+        };
         let is_ring = matches!(geometry.diagram, DiagramKind::Ring(_));
         let fraction = location.position as f64 / HASH_SPACE_SIZE;
-        let place =
-            if is_ring { format!(", at {} of the ring", unit::percent(fraction)) } else { String::new() };
-        let copies = if location.replicas.is_empty() {
+        let ring_position = if is_ring {
+            format!(", at {} of the ring", unit::percent(fraction))
+        } else {
+            String::new()
+        };
+        let replicas = if location.replicas.is_empty() {
             String::new()
         } else {
             format!(", replicas on {}", location.replicas.join(" and "))
         };
-        format!("{key}{place}, on {}{copies}", location.owner)
+        format!("{key}{ring_position}, on {}{replicas}", location.owner)
     });
     let navigate = move |pressed: &str| {
         let from = position.get_untracked();
@@ -83,12 +90,14 @@ pub fn KeyNavigator(
         player.lookup_key.set(key);
         true
     };
-    let label = select(layout, |placement, _| {
+    let label = derive_from_layout(layout, |placement, _| {
         let name = if placement.name.is_empty() { placement.strategy } else { &placement.name };
-        format!("Keys of {name}. Arrow keys select the adjacent key; Page Up and Page Down skip \
-         to another node.")
+        format!(
+            "Keys of {name}. Arrow keys select the adjacent key; Page Up and Page Down skip \
+         to another node."
+        )
     });
-    let frame = select(layout, |_, geometry| geometry.frame);
+    let frame = derive_from_layout(layout, |_, geometry| geometry.frame);
     view! {
         <rect
             class="survey-walk"
@@ -98,7 +107,7 @@ pub fn KeyNavigator(
             aria-label=label
             aria-valuemin="1"
             aria-valuemax=move || keys.with(Vec::len)
-            aria-valuenow=move || position.get().map_or(1, |at| at + 1).to_string()
+            aria-valuenow=move || position.get().map_or(1, |index| index + 1).to_string()
             aria-valuetext=description
             x=move || format_px(frame.get().x + 6.0)
             y=move || format_px(frame.get().y + 3.0)
@@ -129,20 +138,21 @@ mod tests {
 
     #[test]
     fn navigates_by_key_and_by_node() {
-        let dot = |(at, node): (u64, u32)| SampledKey {
-            key: at.to_string(),
-            position: at,
+        let sample = |(index, node): (u64, u32)| SampledKey {
+            key: index.to_string(),
+            position: index,
             node: NodeId(node),
             previous_node: NodeId(node),
         };
-        let keys: Vec<SampledKey> = [(1, 0), (2, 0), (3, 1), (4, 2)].into_iter().map(dot).collect();
-        let to = |from, pressed| next_index(&keys, Some(from), pressed);
-        assert_eq!((to(3, "ArrowRight"), to(0, "ArrowLeft")), (Some(0), Some(3)));
+        let keys: Vec<SampledKey> =
+            [(1, 0), (2, 0), (3, 1), (4, 2)].into_iter().map(sample).collect();
+        let press = |from, pressed| next_index(&keys, Some(from), pressed);
+        assert_eq!((press(3, "ArrowRight"), press(0, "ArrowLeft")), (Some(0), Some(3)));
         assert_eq!(
-            (to(0, "PageUp"), to(3, "PageUp"), to(2, "PageDown")),
+            (press(0, "PageUp"), press(3, "PageUp"), press(2, "PageDown")),
             (Some(2), Some(0), Some(1))
         );
-        assert_eq!((to(1, "Home"), to(1, "End"), to(1, "a")), (Some(0), Some(3), None));
+        assert_eq!((press(1, "Home"), press(1, "End"), press(1, "a")), (Some(0), Some(3), None));
         assert_eq!((next_index(&keys, None, "End"), next_index(&[], None, "End")), (Some(0), None));
     }
 }

@@ -19,9 +19,9 @@ use drag::DragController;
 use geometry::Geometry;
 use shardlab_lab_placement as placement;
 use shardlab_lab_placement::view_model::{self, AnalysisView};
+use shardlab_layout::placement_analysis::RingZoom;
 use shardlab_layout::point::{Point, Rect, format_px};
-use shardlab_layout::survey::RingZoom;
-use shardlab_layout::{sorted, unit};
+use shardlab_layout::{load_distribution, unit};
 use shardlab_ui::lab::{LabUi, Panel, StageContext, StageLayers};
 use shardlab_ui::player::session::Session;
 use shardlab_ui::player::{Player, SelectedItem};
@@ -46,7 +46,7 @@ pub const UI: LabUi = LabUi {
             view: |player, _| view! { <moves::Moves player=player /> }.into_any(),
         },
     ],
-    inspect: |player, chosen| match chosen {
+    inspect: |player, selected| match selected {
         SelectedItem::Node(name) if inspector::is_placement_node(player, name) => Some(
             view! { <inspector::PlacementNodePanel player=player name=name.clone() /> }.into_any(),
         ),
@@ -62,7 +62,7 @@ pub const UI: LabUi = LabUi {
 
 /// The placements at the current time, with their cluster indices.
 fn placements(player: Player) -> Memo<Vec<(usize, Arc<AnalysisView>)>> {
-    player.shared(|player| {
+    player.shared_memo(|player| {
         // A placement is too expensive to rebuild on every revision.
         let fingerprints = player.watch(view_model::fingerprints);
         player.watch_text(move |session| {
@@ -79,14 +79,19 @@ fn placements(player: Player) -> Memo<Vec<(usize, Arc<AnalysisView>)>> {
 #[component]
 fn SortedLoad(player: Player) -> impl IntoView {
     let sorted = Memo::new(move |_| {
-        placements(player).with(|all| {
-            let placed = all.iter().map(|(_, placement)| sorted::PlacementLoad {
-                name: if placement.name.is_empty() { placement.strategy } else { &placement.name }
+        placements(player).with(|all_placements| {
+            let loads =
+                all_placements.iter().map(|(_, placement)| load_distribution::PlacementLoad {
+                    name: if placement.name.is_empty() {
+                        placement.strategy
+                    } else {
+                        &placement.name
+                    }
                     .to_owned(),
-                keys: placement.nodes.iter().map(|node| node.keys).collect(),
-                bound: placement.bound,
-            });
-            sorted::plot(&placed.collect::<Vec<_>>())
+                    keys: placement.nodes.iter().map(|node| node.keys).collect(),
+                    bound: placement.bound,
+                });
+            load_distribution::plot(&loads.collect::<Vec<_>>())
         })
     });
     let plot = Memo::new(move |_| sorted.get().unwrap_or_default());
@@ -100,14 +105,15 @@ fn SortedLoad(player: Player) -> impl IntoView {
 /// Height of one toolbar row; a narrow stage needs two.
 const TOOLBAR_HEIGHT: f64 = 44.0;
 
-fn stage(ground: StageContext) -> StageLayers {
-    let StageContext { player, small: is_thumbnail, clusters, .. } = ground;
+fn stage(context: StageContext) -> StageLayers {
+    let StageContext { player, thumbnail: is_thumbnail, clusters, .. } = context;
     let stage_state = StageState::new(player, is_thumbnail);
-    let show_toolbar = Memo::new(move |_| !is_thumbnail && clusters.with(|clusters| !clusters.is_empty()));
+    let show_toolbar =
+        Memo::new(move |_| !is_thumbnail && clusters.with(|clusters| !clusters.is_empty()));
     StageLayers {
         drawing: view! {
             <For each=move || clusters.get() key=|cluster| *cluster let:cluster>
-                <PlacementDiagram stage_state=stage_state cluster=cluster frame=ground.frame(cluster) />
+                <PlacementDiagram stage_state=stage_state cluster=cluster frame=context.frame(cluster) />
             </For>
         }
         .into_any(),
@@ -117,8 +123,8 @@ fn stage(ground: StageContext) -> StageLayers {
 }
 
 /// Above this count, nodes are merged into one control.
-const MAX_MARKS_PER_PLACEMENT: usize = 128;
-const MAX_MARKS_PER_STAGE: usize = 256;
+const MAX_NODES_PER_PLACEMENT: usize = 128;
+const MAX_NODES_PER_STAGE: usize = 256;
 
 #[derive(Clone, Copy)]
 pub struct Touch {
@@ -130,7 +136,7 @@ pub struct Touch {
 #[derive(Clone, Copy)]
 pub struct StageState {
     pub player: Player,
-    pub dragger: DragController,
+    pub drag_controller: DragController,
     pub ring_zoom: RwSignal<RingZoom>,
     /// Active touches on a ring, for pinch zoom.
     pub touches: RwSignal<Vec<Touch>>,
@@ -143,7 +149,7 @@ impl StageState {
     pub fn new(player: Player, is_thumbnail: bool) -> Self {
         Self {
             player,
-            dragger: DragController::new(),
+            drag_controller: DragController::new(),
             ring_zoom: RwSignal::new(RingZoom::default()),
             touches: RwSignal::new(Vec::new()),
             is_thumbnail,
@@ -151,9 +157,9 @@ impl StageState {
     }
 
     /// Whether a placement has too many nodes to draw individually.
-    fn is_crowded(self, placement: &AnalysisView) -> bool {
+    fn has_too_many_nodes(self, placement: &AnalysisView) -> bool {
         let placements = placements(self.player).with_untracked(Vec::len).max(1);
-        placement.nodes.len() > MAX_MARKS_PER_PLACEMENT.min(MAX_MARKS_PER_STAGE / placements)
+        placement.nodes.len() > MAX_NODES_PER_PLACEMENT.min(MAX_NODES_PER_STAGE / placements)
     }
 }
 
@@ -164,7 +170,7 @@ pub struct PlacementLayout {
 }
 
 /// Derives a value from the layout, or the default while there is none.
-fn select<T: Default + PartialEq + Send + Sync + 'static>(
+fn derive_from_layout<T: Default + PartialEq + Send + Sync + 'static>(
     layout: Memo<Option<PlacementLayout>>,
     derive: impl Fn(&AnalysisView, &Geometry) -> T + Send + Sync + 'static,
 ) -> Memo<T> {
@@ -191,13 +197,22 @@ fn redraw<V: IntoView + 'static>(
 }
 
 #[component]
-pub fn PlacementDiagram(stage_state: StageState, cluster: usize, frame: Memo<Rect>) -> impl IntoView {
-    let all = placements(stage_state.player);
+pub fn PlacementDiagram(
+    stage_state: StageState,
+    cluster: usize,
+    frame: Memo<Rect>,
+) -> impl IntoView {
+    let all_placements = placements(stage_state.player);
     let current = Memo::new(move |_| {
-        all.with(|all| all.iter().find(|(index, _)| *index == cluster).map(|(_, placement)| Arc::clone(placement)))
+        all_placements.with(|all_placements| {
+            all_placements
+                .iter()
+                .find(|(index, _)| *index == cluster)
+                .map(|(_, placement)| Arc::clone(placement))
+        })
     });
     // With many placements, draw each in its own task to keep the page responsive.
-    let is_deferred = Memo::new(move |_| all.with(Vec::len) > MAX_SYNC_REDRAWS);
+    let is_deferred = Memo::new(move |_| all_placements.with(Vec::len) > MAX_SYNC_REDRAWS);
     let deferred = RwSignal::new(None);
     Effect::new(move || {
         let placement = current.get().filter(|_| is_deferred.get());
@@ -206,18 +221,26 @@ pub fn PlacementDiagram(stage_state: StageState, cluster: usize, frame: Memo<Rec
     let layout = Memo::new(move |_| {
         let placement = if is_deferred.get() { deferred.get() } else { current.get() };
         let placement = placement.filter(|_| current.with_untracked(Option::is_some))?;
-        let geometry = Geometry::new(&placement, frame.get(), stage_state.is_thumbnail, stage_state.ring_zoom.get());
+        let geometry = Geometry::new(
+            &placement,
+            frame.get(),
+            stage_state.is_thumbnail,
+            stage_state.ring_zoom.get(),
+        );
         Some(PlacementLayout { placement, geometry })
     });
-    let has_picture =
-        select(layout, |_, geometry| !geometry.compact || geometry.frame.height >= MIN_DIAGRAM_HEIGHT);
-    let walkable = select(layout, move |placement, _| !stage_state.is_thumbnail && placement.keys > 0);
+    let shows_diagram = derive_from_layout(layout, |_, geometry| {
+        !geometry.compact || geometry.frame.height >= MIN_DIAGRAM_HEIGHT
+    });
+    let has_key_navigation = derive_from_layout(layout, move |placement, _| {
+        !stage_state.is_thumbnail && placement.keys > 0
+    });
     view! {
         <g class="survey" data-role="survey" data-cluster=cluster>
             {redraw(layout, |placement, geometry| geometry.has_labels.then(|| title(placement, geometry)))}
             {redraw(layout, |placement, geometry| geometry.compact.then(|| compact_labels(placement, geometry)))}
-            <Show when=move || has_picture.get()>
-                <Show when=move || walkable.get()>
+            <Show when=move || shows_diagram.get()>
+                <Show when=move || has_key_navigation.get()>
                     <key_navigation::KeyNavigator player=stage_state.player cluster=cluster layout=layout />
                 </Show>
                 {redraw(layout, move |placement, geometry| diagram::draw(stage_state, cluster, placement, geometry))}
@@ -251,26 +274,26 @@ fn compact_labels(placement: &AnalysisView, geometry: &Geometry) -> impl IntoVie
 
 fn title(placement: &AnalysisView, geometry: &Geometry) -> impl IntoView + use<> {
     let (x, y) = (geometry.frame.center().x, geometry.frame.y);
-    let mut first = placement.strategy.to_owned();
+    let mut heading = placement.strategy.to_owned();
     if !placement.name.is_empty() && placement.name != placement.strategy {
-        first = format!("{} · {first}", placement.name);
+        heading = format!("{} · {heading}", placement.name);
     }
-    let mut second = format!(
+    let mut subtitle = format!(
         "{} keys · {} nodes",
         unit::count(f64::from(placement.keys)),
         unit::with_commas(placement.nodes.len() as u64)
     );
-    let mut parts = |count: usize, word: &str| {
+    let mut append_count = |count: usize, noun: &str| {
         if count > 0 {
-            second += &format!(" · {} {word}", unit::with_commas(count as u64));
+            subtitle += &format!(" · {} {noun}", unit::with_commas(count as u64));
         }
     };
-    parts(placement.points.len(), "tokens");
-    parts(placement.slot_owners.len(), "slots");
-    parts(placement.ranges.len(), "ranges");
+    append_count(placement.points.len(), "tokens");
+    append_count(placement.slot_owners.len(), "slots");
+    append_count(placement.ranges.len(), "ranges");
     view! {
-        {svg_label("ring-title", x, y + 18.0, first)}
-        {svg_label("ring-second", x, y + 35.0, truncate_to_width(second, geometry.frame.width))}
+        {svg_label("ring-title", x, y + 18.0, heading)}
+        {svg_label("ring-second", x, y + 35.0, truncate_to_width(subtitle, geometry.frame.width))}
     }
 }
 
@@ -278,17 +301,17 @@ fn title(placement: &AnalysisView, geometry: &Geometry) -> impl IntoView + use<>
 fn metric_labels(placement: &AnalysisView, geometry: &Geometry) -> impl IntoView + use<> {
     let x = geometry.frame.center().x;
     let y = geometry.frame.y + geometry.frame.height;
-    let all = f64::from(placement.keys.max(1));
-    let moved = placement.total_moved as f64 / all;
+    let total_keys = f64::from(placement.keys.max(1));
+    let moved = placement.total_moved as f64 / total_keys;
     let expected = placement.total_expected as f64 / 1e6;
-    let (bar, max) = ((geometry.frame.width - 60.0).min(220.0), moved.max(expected).max(1.0));
-    let left = x - bar / 2.0;
+    let (bar_width, max) = ((geometry.frame.width - 60.0).min(220.0), moved.max(expected).max(1.0));
+    let left = x - bar_width / 2.0;
     let mut caption = format!("moved {}", unit::percent(moved));
     if placement.total_expected > 0 {
-        let both = format!("{caption}, expected {}", unit::percent(expected));
+        let with_expected = format!("{caption}, expected {}", unit::percent(expected));
         // This line uses a larger font than `max_chars` assumes.
-        if both.chars().count() as f64 * 8.0 < geometry.frame.width {
-            caption = both;
+        if with_expected.chars().count() as f64 * 8.0 < geometry.frame.width {
+            caption = with_expected;
         }
     }
     let load = format!("max/mean {}×", placement.balance.format());
@@ -301,15 +324,16 @@ fn metric_labels(placement: &AnalysisView, geometry: &Geometry) -> impl IntoView
         load,
     ];
     let change = &placement.change;
-    let last = [format!("variation {} · {change}", placement.spread.format()), change.to_owned()];
+    let change_lines =
+        [format!("variation {} · {change}", placement.spread.format()), change.to_owned()];
     view! {
-        <rect class="survey-bed" x=format_px(left) y=format_px(y - 62.0) width=format_px(bar) height="5"></rect>
-        <rect class="survey-moved" x=format_px(left) y=format_px(y - 62.0) width=format_px(bar * moved / max) height="5"></rect>
-        <path class="survey-expected" d=format!("M{} {}v11", format_px(left + bar * expected / max), format_px(y - 65.0))></path>
+        <rect class="survey-bed" x=format_px(left) y=format_px(y - 62.0) width=format_px(bar_width) height="5"></rect>
+        <rect class="survey-moved" x=format_px(left) y=format_px(y - 62.0) width=format_px(bar_width * moved / max) height="5"></rect>
+        <path class="survey-expected" d=format!("M{} {}v11", format_px(left + bar_width * expected / max), format_px(y - 65.0))></path>
         <text class="survey-figure" text-anchor="middle" x=format_px(x) y=format_px(y - 42.0) data-role="survey-moved"
             data-moved=placement.total_moved data-expected=placement.total_expected>{caption}</text>
         {svg_label("ring-second", x, y - 25.0, truncate_to_width(longest_fitting(&cost_lines, geometry.frame.width), geometry.frame.width))}
-        {svg_label("ring-second", x, y - 9.0, truncate_to_width(longest_fitting(&last, geometry.frame.width), geometry.frame.width))}
+        {svg_label("ring-second", x, y - 9.0, truncate_to_width(longest_fitting(&change_lines, geometry.frame.width), geometry.frame.width))}
     }
 }
 
@@ -323,8 +347,8 @@ fn truncate_to_width(text: String, width: f64) -> String {
 
 /// The first of `lines` (ordered longest first) that fits, or else the last.
 fn longest_fitting(lines: &[String], width: f64) -> String {
-    let whole = lines.iter().find(|line| line.chars().count() as f64 <= max_chars(width));
-    whole.or(lines.last()).cloned().unwrap_or_default()
+    let fitting = lines.iter().find(|line| line.chars().count() as f64 <= max_chars(width));
+    fitting.or(lines.last()).cloned().unwrap_or_default()
 }
 
 /// A node's name, qualified by its placement.

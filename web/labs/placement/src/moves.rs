@@ -10,8 +10,8 @@ use shardlab_ui::views::matrix::{self, matrices};
 /// A titled matrix for each placement that has moved keys.
 fn to_matrices(moves: Memo<Vec<view_model::KeyMovement>>) -> Memo<Vec<(String, TransferMatrix)>> {
     let to_matrix = |moves: &view_model::KeyMovement| {
-        let order: Vec<&str> = moves.nodes.iter().map(String::as_str).collect();
-        matrix::titled_matrix(&moves.label, &moves.pairs, &order)
+        let node_order: Vec<&str> = moves.nodes.iter().map(String::as_str).collect();
+        matrix::titled_matrix(&moves.label, &moves.pairs, &node_order)
     };
     Memo::new(move |_| moves.read().iter().filter_map(to_matrix).collect())
 }
@@ -26,13 +26,14 @@ pub fn FinalMoves(player: Player) -> impl IntoView {
 #[component]
 pub fn Moves(player: Player) -> impl IntoView {
     // Moves change only when a placement does, which is far less often than the revision.
-    let surveys = super::placements(player);
-    let all =
-        to_matrices(player.watch_text(move |session| surveys.with(|_| view_model::moves(session))));
+    let placements = super::placements(player);
+    let current_matrices = to_matrices(
+        player.watch_text(move |session| placements.with(|_| view_model::moves(session))),
+    );
     view! {
-        <Show when=move || all.with(Vec::is_empty)>
+        <Show when=move || current_matrices.with(Vec::is_empty)>
             <p class="quiet moves-empty">"No keys have moved yet. Add a node to see where its keys come from."</p>
         </Show>
-        {matrices(all)}
+        {matrices(current_matrices)}
     }
 }

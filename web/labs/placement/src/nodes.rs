@@ -6,33 +6,36 @@ use shardlab_lab_placement::view_model::AnalysisView;
 use shardlab_layout::{ring, unit};
 use shardlab_ui::cluster::pointer_position;
 use shardlab_ui::player::SelectedItem;
-use shardlab_ui::widgets::keys::navigate;
+use shardlab_ui::widgets::keyboard::navigate;
 use web_sys::{KeyboardEvent, MouseEvent};
 
 use crate::diagram::{self, paths_by_hue, rects_path};
 use crate::geometry::{Geometry, hue};
-use crate::{PlacementLayout, StageState, full_name, redraw, select};
+use crate::{PlacementLayout, StageState, derive_from_layout, full_name, redraw};
 
 #[component]
 pub fn Nodes(stage_state: StageState, layout: Memo<Option<PlacementLayout>>) -> impl IntoView {
-    let crowded = select(layout, move |placement, _| stage_state.is_crowded(placement));
-    let count = select(layout, |_, geometry| if geometry.zoom > 1.0 { 0 } else { geometry.marks.len() });
-    let marks = Memo::new(move |_| if crowded.get() { 0 } else { count.get() });
+    let is_merged =
+        derive_from_layout(layout, move |placement, _| stage_state.has_too_many_nodes(placement));
+    let count = derive_from_layout(layout, |_, geometry| {
+        if geometry.zoom > 1.0 { 0 } else { geometry.node_bounds.len() }
+    });
+    let individual_count = Memo::new(move |_| if is_merged.get() { 0 } else { count.get() });
     let static_bars = move || view! { <g class="survey-crowd">{redraw(layout, merged_bars)}</g> };
     view! {
-        <Show when=move || crowded.get()>
+        <Show when=move || is_merged.get()>
             <Show when=move || !stage_state.is_thumbnail && count.get() != 0 fallback=static_bars>
                 <MergedNodes stage_state=stage_state layout=layout />
             </Show>
         </Show>
-        <For each=move || 0..marks.get() key=|index| *index let:index>
+        <For each=move || 0..individual_count.get() key=|index| *index let:index>
             <NodeMark stage_state=stage_state layout=layout index=index />
         </For>
     }
 }
 
 #[derive(Default, PartialEq)]
-struct Mark {
+struct NodeAppearance {
     name: String,
     full_name: String,
     hue: String,
@@ -41,9 +44,9 @@ struct Mark {
     highlighted: bool,
 }
 
-impl Mark {
+impl NodeAppearance {
     fn new(placement: &AnalysisView, geometry: &Geometry, index: usize) -> Option<Self> {
-        let (node, frame) = (placement.nodes.get(index)?, geometry.marks.get(index)?);
+        let (node, frame) = (placement.nodes.get(index)?, geometry.node_bounds.get(index)?);
         let keys = unit::with_commas(u64::from(node.keys));
         let share = unit::percent(f64::from(node.share) / 1e6);
         Some(Self {
@@ -68,36 +71,42 @@ fn NodeMark(
     layout: Memo<Option<PlacementLayout>>,
     index: usize,
 ) -> impl IntoView {
-    let StageState { player, dragger, is_thumbnail, .. } = stage_state;
-    let mark = select(layout, move |placement, geometry| {
-        Mark::new(placement, geometry, index).unwrap_or_default()
+    let StageState { player, drag_controller, is_thumbnail, .. } = stage_state;
+    let appearance = derive_from_layout(layout, move |placement, geometry| {
+        NodeAppearance::new(placement, geometry, index).unwrap_or_default()
     });
-    let selected = Memo::new(move |_| player.is_selected(&mark.with(Mark::selection)));
+    let selected =
+        Memo::new(move |_| player.is_selected(&appearance.with(NodeAppearance::selection)));
     let class = move || {
-        let chosen = if selected.get() { " chosen" } else { "" };
-        let moved = if mark.read().highlighted { " moved" } else { "" };
-        format!("node survey-node{chosen}{moved}")
+        let selected_class = if selected.get() { " chosen" } else { "" };
+        let moved_class = if appearance.read().highlighted { " moved" } else { "" };
+        format!("node survey-node{selected_class}{moved_class}")
     };
-    let hue = move || mark.read().hue.clone();
+    let hue = move || appearance.read().hue.clone();
     let shape = redraw(layout, move |placement, geometry| {
-        geometry.marks.get(index).map(|frame| diagram::node_shape(placement, geometry, index, *frame))
+        geometry
+            .node_bounds
+            .get(index)
+            .map(|frame| diagram::node_shape(placement, geometry, index, *frame))
     });
     if is_thumbnail {
         return Either::Left(view! { <g class=class style=("--hue", hue)>{shape}</g> });
     }
-    let name = move || mark.with(Mark::selection).encode();
-    let choose = move |extend| player.select(mark.with_untracked(Mark::selection), extend);
+    let name = move || appearance.with(NodeAppearance::selection).encode();
+    let select_node = move |extend_selection| {
+        player.select(appearance.with_untracked(NodeAppearance::selection), extend_selection)
+    };
     let on_click = move |event: MouseEvent| {
         event.stop_propagation();
-        if !dragger.was_drag() {
-            choose(event.shift_key() || event.ctrl_key() || event.meta_key());
+        if !drag_controller.was_drag() {
+            select_node(event.shift_key() || event.ctrl_key() || event.meta_key());
         }
     };
     let on_keydown = move |event: KeyboardEvent| {
         if matches!(event.key().as_str(), "Enter" | " ") {
             event.prevent_default();
             event.stop_propagation();
-            choose(event.shift_key());
+            select_node(event.shift_key());
         }
     };
     Either::Right(view! {
@@ -111,11 +120,11 @@ fn NodeMark(
             style=("--hue", hue)
             on:click=on_click
             on:keydown=on_keydown
-            on:pointerdown=move |event| dragger.start(&event, format!("leave {}", mark.read_untracked().name), true)
-            on:pointermove=move |event| dragger.move_to(&event)
-            on:pointerup=move |_| dragger.release(player)
+            on:pointerdown=move |event| drag_controller.start(&event, format!("leave {}", appearance.read_untracked().name), true)
+            on:pointermove=move |event| drag_controller.move_to(&event)
+            on:pointerup=move |_| drag_controller.release(player)
         >
-            <title>{move || format!("{}, {}", name(), mark.read().summary)}</title>
+            <title>{move || format!("{}, {}", name(), appearance.read().summary)}</title>
             {shape}
         </g>
     })
@@ -124,45 +133,52 @@ fn NodeMark(
 /// The bars of all nodes, merged into one path per hue.
 fn merged_bars(placement: &AnalysisView, geometry: &Geometry) -> impl IntoView + use<> {
     let hue_of = |index: usize| placement.nodes[index].node.0 as usize % ring::HUES;
-    paths_by_hue("survey-bar", &|hue| rects_path(&geometry.marks, |index| hue_of(index) == hue))
+    paths_by_hue("survey-bar", &|hue| {
+        rects_path(&geometry.node_bounds, |index| hue_of(index) == hue)
+    })
 }
 
 /// Many nodes as a single tab stop, in which the arrow keys move the selection.
 #[component]
 fn MergedNodes(stage_state: StageState, layout: Memo<Option<PlacementLayout>>) -> impl IntoView {
     let player = stage_state.player;
-    let names = select(layout, |placement, _| {
+    let names = derive_from_layout(layout, |placement, _| {
         placement.nodes.iter().map(|node| full_name(placement, &node.name)).collect::<Vec<_>>()
     });
     let selected = Memo::new(move |_| {
         names.read().iter().position(|name| player.is_selected(&SelectedItem::Node(name.clone())))
     });
-    let label = select(layout, |placement, _| format!("Nodes {}", placement.name));
-    let description = select(layout, move |placement, _| {
+    let label = derive_from_layout(layout, |placement, _| format!("Nodes {}", placement.name));
+    let description = derive_from_layout(layout, move |placement, _| {
         let node = placement.nodes.get(selected.get()?)?;
         let keys = unit::with_commas(u64::from(node.keys));
         Some(format!("{}, {keys} keys", full_name(placement, &node.name)))
     });
     let outline = redraw(layout, move |_, geometry| {
-        let bar = *geometry.marks.get(selected.get()?)?;
+        let bar = *geometry.node_bounds.get(selected.get()?)?;
         Some(view! { <path class="crowd-chosen" d=rects_path(&[bar], |_| true)></path> })
     });
-    let choose = move |index: Option<usize>, extend| {
+    let select_node = move |index: Option<usize>, extend_selection| {
         if let Some(name) = names.with_untracked(|names| names.get(index?).cloned()) {
-            player.select(SelectedItem::Node(name), extend);
+            player.select(SelectedItem::Node(name), extend_selection);
         }
     };
     let on_click = move |event: MouseEvent| {
         event.stop_propagation();
         let nearest = layout.with_untracked(|layout| {
-            let (marks, at) = (&layout.as_ref()?.geometry.marks, pointer_position(&event)?);
-            let distances = marks.iter().map(|frame| frame.center().distance(at)).enumerate();
+            let (node_bounds, pointer) =
+                (&layout.as_ref()?.geometry.node_bounds, pointer_position(&event)?);
+            let distances =
+                node_bounds.iter().map(|frame| frame.center().distance(pointer)).enumerate();
             distances.min_by(|a, b| a.1.total_cmp(&b.1)).map(|(index, _)| index)
         });
-        choose(nearest, event.shift_key());
+        select_node(nearest, event.shift_key());
     };
     let on_keydown = move |event: KeyboardEvent| {
-        choose(navigate(&event, selected.get_untracked(), names.with_untracked(Vec::len)), false);
+        select_node(
+            navigate(&event, selected.get_untracked(), names.with_untracked(Vec::len)),
+            false,
+        );
     };
     view! {
         <g

@@ -5,7 +5,7 @@ use web_sys::{Event, MouseEvent, PointerEvent};
 
 use super::StageState;
 use super::placements;
-use shardlab_layout::survey::RingZoom;
+use shardlab_layout::placement_analysis::RingZoom;
 use shardlab_ui::player::session::Edit;
 use shardlab_ui::widgets::button::Button;
 
@@ -14,21 +14,22 @@ const VNODE_STOPS: [u32; 11] = [1, 2, 5, 10, 20, 50, 100, 150, 200, 500, 1000];
 #[component]
 pub fn PlacementToolbar(stage_state: StageState) -> impl IntoView {
     let player = stage_state.player;
-    let dragger = stage_state.dragger;
+    let drag_controller = stage_state.drag_controller;
     let name = player.watch_text(|session| session.next_node_name(None));
     let has_rings = Memo::new(move |_| {
-        placements(player).with(|all| all.iter().any(|(_, placement)| !placement.points.is_empty()))
+        placements(player)
+            .with(|placements| placements.iter().any(|(_, placement)| !placement.points.is_empty()))
     });
     let vnodes = player.watch_text(|session| session.option("place", "vnodes"));
-    let join = move || format!("join {}", name.get_untracked());
+    let join_statement = move || format!("join {}", name.get_untracked());
     view! {
         <div class="bench" role="group" aria-label="Controls for all placements">
             <button type="button" class="button small bench-node" data-role="add-node"
                 title="Click, or drag onto a diagram"
-                on:click=move |_: MouseEvent| if !dragger.was_drag() { player.inject(&join()) }
-                on:pointerdown=move |event: PointerEvent| dragger.start(&event, join(), false)
-                on:pointermove=move |event: PointerEvent| dragger.move_to(&event)
-                on:pointerup=move |_: PointerEvent| dragger.release(player)
+                on:click=move |_: MouseEvent| if !drag_controller.was_drag() { player.inject(&join_statement()) }
+                on:pointerdown=move |event: PointerEvent| drag_controller.start(&event, join_statement(), false)
+                on:pointermove=move |event: PointerEvent| drag_controller.move_to(&event)
+                on:pointerup=move |_: PointerEvent| drag_controller.release(player)
             >
                 <span class="bench-disk" aria-hidden="true">"+"</span>
                 {move || format!("Add {}", name.get())}
@@ -49,10 +50,10 @@ pub fn PlacementToolbar(stage_state: StageState) -> impl IntoView {
                         } />
                 </span>
             </Show>
-            {move || stage_state.dragger.drag.get().filter(|drag| drag.past_threshold).map(|drag| view! {
+            {move || stage_state.drag_controller.drag.get().filter(|drag| drag.past_threshold).map(|drag| view! {
                 <span class=if drag.can_drop { "drag-ghost ready" } else { "drag-ghost" } data-role="drag-ghost"
                     style:left=format!("{}px", drag.position.0 as i64) style:top=format!("{}px", drag.position.1 as i64)>
-                    {if drag.can_drop { format!("Drop: {}", drag.statement) } else if drag.removes { "Drag off the diagram to remove".to_owned() } else { "Drop on a diagram to add".to_owned() }}
+                    {if drag.can_drop { format!("Drop: {}", drag.statement) } else if drag.removes_node { "Drag off the diagram to remove".to_owned() } else { "Drop on a diagram to add".to_owned() }}
                 </span>
             })}
         </div>
@@ -70,13 +71,13 @@ fn zoom_by(ring_zoom: RwSignal<RingZoom>, factor: f64) {
 #[component]
 fn VnodesSlider(stage_state: StageState, vnodes: Signal<u32>) -> impl IntoView {
     // The value under the thumb, until it is released and written to the scenario.
-    let dragged = RwSignal::new(None);
-    let value = move || dragged.get().unwrap_or_else(|| vnodes.get());
+    let dragged_value = RwSignal::new(None);
+    let value = move || dragged_value.get().unwrap_or_else(|| vnodes.get());
     let step = move || {
         VNODE_STOPS.iter().position(|count| *count >= value()).unwrap_or(VNODE_STOPS.len() - 1)
     };
     let label = move || format!("{} vnodes", value());
-    let read = |event: &Event| {
+    let event_value = |event: &Event| {
         let index: usize = event_target_value(event).parse().unwrap_or(0);
         VNODE_STOPS[index.min(VNODE_STOPS.len() - 1)]
     };
@@ -86,10 +87,10 @@ fn VnodesSlider(stage_state: StageState, vnodes: Signal<u32>) -> impl IntoView {
             <input type="range" data-role="vnodes" min="0" max=(VNODE_STOPS.len() - 1).to_string() step="1"
                 prop:value=move || step().to_string()
                 aria-valuetext=label
-                on:input=move |event: Event| dragged.set(Some(read(&event)))
+                on:input=move |event: Event| dragged_value.set(Some(event_value(&event)))
                 on:change=move |event: Event| {
-                    dragged.set(None);
-                    stage_state.player.rewrite(&Edit::Option("place", "vnodes", read(&event)));
+                    dragged_value.set(None);
+                    stage_state.player.rewrite(&Edit::Option { keyword: "place", option: "vnodes", value: event_value(&event) });
                 } />
         </label>
     }

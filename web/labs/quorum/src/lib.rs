@@ -17,15 +17,22 @@ use shardlab_ui::views::chart::Tables;
 
 pub const UI: LabUi = LabUi {
     clusters: Session::clusters_of::<quorum::Process>,
-    stage: |ground| {
-        cluster::ring_layers(ground, |player, cluster, layout| {
+    stage: |context| {
+        cluster::ring_layers(context, |player, cluster, layout| {
             view! { <RingOverlay player=player cluster=cluster layout=layout /> }.into_any()
         })
     },
     stage_label: Some("Ring"),
     legend: &LEGEND,
     time_series: &cluster::TIME_SERIES_METRICS,
-    run_until_suggestions: &["coordinated", "crash", "siblings", "hint", "repair", "tombstone-purged"],
+    run_until_suggestions: &[
+        "coordinated",
+        "crash",
+        "siblings",
+        "hint",
+        "repair",
+        "tombstone-purged",
+    ],
     panels: &[Panel {
         name: "copies",
         title: "Key replicas",
@@ -48,12 +55,14 @@ const LEGEND: [(MessageClass, &str); 5] = [
 /// Shows what each replica stores for the selected key.
 #[component]
 pub fn KeyReplicas(player: Player) -> impl IntoView {
-    let found = player.watch_text(move |session| {
+    let key_state = player.watch_text(move |session| {
         player.throttled_revision.track();
-        view_model::inspected_copies(session, &player.lookup_key.read())
+        view_model::inspected_key_replicas(session, &player.lookup_key.read())
     });
     let key = Memo::new(move |_| {
-        found.with(|found| found.as_ref().map(|found| found.key.clone()).unwrap_or_default())
+        key_state.with(|key_state| {
+            key_state.as_ref().map(|key_state| key_state.key.clone()).unwrap_or_default()
+        })
     });
     view! {
         <div class="where" data-role="copies">
@@ -65,17 +74,17 @@ pub fn KeyReplicas(player: Player) -> impl IntoView {
                     on:input=move |event: Event| player.lookup_key.set(event_target_value(&event)) />
             </label>
             <Show
-                when=move || found.with(Option::is_some)
+                when=move || key_state.with(Option::is_some)
                 fallback=|| view! { <p class="quiet">"No keys have been written yet."</p> }
             >
                 <p class="copies-said" data-role="copies-said">
-                    {move || found.get().map(|found| view! { <code>{found.key}</code> ": " {found.summary} })}
+                    {move || key_state.get().map(|key_state| view! { <code>{key_state.key}</code> ": " {key_state.summary} })}
                 </p>
                 <Tables title="Replicas"><table class="metrics copies">
                     <thead><tr><th scope="col">"Preference"</th><th scope="col">"Node"</th><th scope="col">"Values"</th></tr></thead>
                     <tbody>
                         {move || {
-                            let rows = found.get().map_or_else(Vec::new, |found| found.copies);
+                            let rows = key_state.get().map_or_else(Vec::new, |key_state| key_state.copies);
                             rows.into_iter().map(|replica| replica_row(player, replica)).collect_view()
                         }}
                     </tbody>
@@ -99,13 +108,13 @@ fn replica_row(player: Player, replica: KeyReplicaView) -> impl IntoView {
     if !replica.is_up {
         notes.push("down".to_owned());
     }
-    if replica.preference_rank.is_some() && !replica.is_newest {
+    if replica.preference_rank.is_some() && !replica.is_up_to_date {
         notes.push("stale".to_owned());
     }
-    notes.extend(replica.hints.iter().map(|(home, what)| format!("hint for {home}: {what}")));
+    notes.extend(replica.hints.iter().map(|(target, value)| format!("hint for {target}: {value}")));
     let state = if !replica.is_up {
         "fault"
-    } else if replica.is_newest || replica.preference_rank.is_none() {
+    } else if replica.is_up_to_date || replica.preference_rank.is_none() {
         "good"
     } else {
         "waiting"

@@ -14,24 +14,24 @@ const LEAF_SIZE: (u32, u32) = (4, 12);
 
 #[component]
 pub fn MerkleDiffs(player: Player) -> impl IntoView {
-    let found = player.watch_text(move |session| {
+    let diffs = player.watch_text(move |session| {
         player.throttled_revision.track();
         view_model::tree_differences(session)
     });
     view! {
         <h4>"Merkle trees"</h4>
         <div class="trees" data-role="trees">
-            {move || match found.get() {
+            {move || match diffs.get() {
                 None => EitherOf3::A(view! { <p class="quiet">"Too many records to compare the trees here."</p> }),
                 Some(pairs) if pairs.is_empty() => EitherOf3::B(view! { <p class="good">"All Merkle trees match: the replicas are in sync."</p> }),
                 Some(pairs) => {
-                    let more = pairs.len().saturating_sub(MAX_PAIRS);
+                    let omitted = pairs.len().saturating_sub(MAX_PAIRS);
                     let rows = pairs.into_iter().take(MAX_PAIRS).map(pair_row).collect_view();
                     EitherOf3::C(view! {
                         <p class="quiet">{format!("Each row shows the keys that two nodes share, \
                          as {MERKLE_LEAVES} leaves. Dark leaves differ.")}</p>
                         {rows}
-                        {(more > 0).then(|| view! { <p class="quiet">{format!("{more} more pairs differ.")}</p> })}
+                        {(omitted > 0).then(|| view! { <p class="quiet">{format!("{omitted} more pairs differ.")}</p> })}
                     })
                 }
             }}
@@ -45,11 +45,11 @@ fn pair_row(diff: MerkleDiffView) -> impl IntoView {
     for leaf in &diff.leaves {
         let _ = write!(path, "M{} 0h{width}v{height}h-{width}z", leaf * width);
     }
-    let (one, other, count) = (diff.node, diff.peer, diff.leaves.len());
-    let label = format!("{one} and {other} differ in {count} of {MERKLE_LEAVES} leaves");
+    let (node, peer, count) = (diff.node, diff.peer, diff.leaves.len());
+    let label = format!("{node} and {peer} differ in {count} of {MERKLE_LEAVES} leaves");
     view! {
         <div class="tree-pair" data-role="tree-pair">
-            <span>{format!("{one} – {other}")}</span>
+            <span>{format!("{node} – {peer}")}</span>
             <svg viewBox=format!("0 0 {} {height}", MERKLE_LEAVES * width) role="img" aria-label=label preserveAspectRatio="none">
                 <rect class="tree-bed" width=MERKLE_LEAVES * width height=height></rect>
                 <path class="tree-differs" d=path></path>

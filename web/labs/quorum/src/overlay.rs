@@ -12,7 +12,7 @@ use shardlab_ui::player::Player;
 #[derive(Clone, Debug, PartialEq)]
 struct HintLine {
     path: String,
-    at: Point,
+    label_position: Point,
     count: u32,
     tooltip: String,
 }
@@ -21,7 +21,7 @@ struct HintLine {
 #[derive(Clone, Debug, PartialEq)]
 struct PreferenceLines {
     key: String,
-    dot: Point,
+    key_position: Point,
     lines: Vec<(String, Point, usize)>,
 }
 
@@ -42,8 +42,8 @@ pub fn RingOverlay(player: Player, cluster: usize, layout: Memo<ClusterLayout>) 
                 let (to, to_radius) = *layout.marks.get(&hint.target.0)?;
                 let path = Chord::between(from, from_radius, to, to_radius, 0.0);
                 let path = path.curved_path(layout.geometry.center, -0.3);
-                let at = from.lerp(to, 0.3).lerp(layout.geometry.center, 0.15);
-                Some(HintLine { path, at, count: hint.count, tooltip })
+                let label_position = from.lerp(to, 0.3).lerp(layout.geometry.center, 0.15);
+                Some(HintLine { path, label_position, count: hint.count, tooltip })
             };
             pending.get().into_iter().filter_map(line).collect::<Vec<_>>()
         })
@@ -54,23 +54,24 @@ pub fn RingOverlay(player: Player, cluster: usize, layout: Memo<ClusterLayout>) 
             return None;
         }
         player.throttled_revision.track();
-        let found = view_model::copies(session, cluster, &key)?;
-        let replicas = found.copies.iter().filter(|copy| copy.preference_rank.is_some());
-        Some((key, found.position, replicas.map(|copy| copy.node.0).collect::<Vec<_>>()))
+        let key_state = view_model::key_replicas(session, cluster, &key)?;
+        let replicas = key_state.copies.iter().filter(|replica| replica.preference_rank.is_some());
+        Some((key, key_state.position, replicas.map(|replica| replica.node.0).collect::<Vec<_>>()))
     });
     let replicas = Memo::new(move |_| {
         let (key, position, replicas) = preference_list.get()?;
         layout.with(|layout| {
-            let dot = layout.geometry.center.polar(ring_angle(position), layout.geometry.radius);
-            let line = |(at, node): (usize, u32)| {
-                let (spot, radius) = *layout.marks.get(&node)?;
-                let path = Chord::between(dot, 4.0, spot, radius, 0.0)
+            let key_position =
+                layout.geometry.center.polar(ring_angle(position), layout.geometry.radius);
+            let line = |(rank, node): (usize, u32)| {
+                let (node_center, radius) = *layout.marks.get(&node)?;
+                let path = Chord::between(key_position, 4.0, node_center, radius, 0.0)
                     .curved_path(layout.geometry.center, 0.2);
-                let label = dot.lerp(spot, 0.5).lerp(layout.geometry.center, 0.12);
-                Some((path, label, at))
+                let label = key_position.lerp(node_center, 0.5).lerp(layout.geometry.center, 0.12);
+                Some((path, label, rank))
             };
             let lines = (1..).zip(replicas).filter_map(line).collect();
-            Some(PreferenceLines { key, dot, lines })
+            Some(PreferenceLines { key, key_position, lines })
         })
     });
     view! {
@@ -79,17 +80,17 @@ pub fn RingOverlay(player: Player, cluster: usize, layout: Memo<ClusterLayout>) 
                 <g class="hint" data-role="hint">
                     <title>{line.tooltip}</title>
                     <path class="hint-line" d=line.path></path>
-                    <text class="hint-count" x=format_px(line.at.x) y=format_px(line.at.y) text-anchor="middle">{line.count.to_string()}</text>
+                    <text class="hint-count" x=format_px(line.label_position.x) y=format_px(line.label_position.y) text-anchor="middle">{line.count.to_string()}</text>
                 </g>
             }).collect_view()}
             {move || replicas.get().map(|replicas| view! {
                 <g class="homes" data-role="homes">
-                    {replicas.lines.iter().map(|(path, at, number)| view! {
+                    {replicas.lines.iter().map(|(path, label_position, rank)| view! {
                         <path class="home-line" d=path.clone()></path>
-                        <text class="home-number" x=format_px(at.x) y=format_px(at.y) text-anchor="middle">{number.to_string()}</text>
+                        <text class="home-number" x=format_px(label_position.x) y=format_px(label_position.y) text-anchor="middle">{rank.to_string()}</text>
                     }).collect_view()}
-                    <circle class="home-key" cx=format_px(replicas.dot.x) cy=format_px(replicas.dot.y) r="4"></circle>
-                    <text class="home-number" x=format_px(replicas.dot.x) y=format_px(replicas.dot.y - 8.0) text-anchor="middle">{replicas.key.clone()}</text>
+                    <circle class="home-key" cx=format_px(replicas.key_position.x) cy=format_px(replicas.key_position.y) r="4"></circle>
+                    <text class="home-number" x=format_px(replicas.key_position.x) y=format_px(replicas.key_position.y - 8.0) text-anchor="middle">{replicas.key.clone()}</text>
                 </g>
             })}
         </g>

@@ -102,28 +102,33 @@ pub struct ReplicaAppearance {
 pub fn appearance(
     node: &NodeSnapshot,
     replica: &ReplicaView,
-    authority: Option<&ReplicaView>,
+    membership_source: Option<&ReplicaView>,
 ) -> ReplicaAppearance {
     let state = ReplicaState::of(node, replica);
-    let removed = authority.is_some_and(|one| {
-        let mut members = one.voters.iter().chain(&one.outgoing_voters).chain(&one.learners);
+    let removed = membership_source.is_some_and(|source| {
+        let mut members =
+            source.voters.iter().chain(&source.outgoing_voters).chain(&source.learners);
         !members.any(|member| *member == replica.id)
     });
     let election_timer = replica.election_timer.filter(|_| node.power == PowerState::Up);
-    let span = |pair: (shardlab_ui::player::session::Time, shardlab_ui::player::session::Time)| {
-        (pair.0.0, pair.1.0)
-    };
+    let to_micros =
+        |pair: (shardlab_ui::player::session::Time, shardlab_ui::player::session::Time)| {
+            (pair.0.0, pair.1.0)
+        };
     ReplicaAppearance {
         name: replica.name.clone(),
         state,
         term: replica.term,
-        vote: replica.vote.filter(|to| *to != replica.id).map(|to| to.0),
+        vote: replica
+            .vote
+            .filter(|candidate| *candidate != replica.id)
+            .map(|candidate| candidate.0),
         status: status_text(state, replica)
             + if removed && state != ReplicaState::NonMember { ", removed" } else { "" },
         faults: node.fault_labels.join(", "),
         removed,
-        election_timer: election_timer.map(span),
-        lease: replica.lease.filter(|_| state == ReplicaState::Leader).map(span),
+        election_timer: election_timer.map(to_micros),
+        lease: replica.lease.filter(|_| state == ReplicaState::Leader).map(to_micros),
         clock_offset: node.clock_error,
     }
 }
@@ -134,8 +139,8 @@ fn status_text(state: ReplicaState, replica: &ReplicaView) -> String {
     }
     match state {
         ReplicaState::Candidate | ReplicaState::PreCandidate => {
-            let yes = replica.votes.iter().filter(|(_, is_granted)| *is_granted).count();
-            format!("{yes} of {} votes", replica.voters.len())
+            let granted = replica.votes.iter().filter(|(_, is_granted)| *is_granted).count();
+            format!("{granted} of {} votes", replica.voters.len())
         }
         ReplicaState::NonMember => "not a member".to_owned(),
         other => other.label().to_owned(),
@@ -166,18 +171,18 @@ pub fn outline(state: ReplicaState, radius: f64) -> String {
 #[must_use]
 pub fn crown(radius: f64) -> String {
     use shardlab_layout::point::format_px;
-    let (w, h) = (radius * 0.62, radius * 0.5);
-    let low = radius + 2.5;
-    let p = |x: f64, y: f64| format!("{} -{}", format_px(x), format_px(y));
+    let (half_width, height) = (radius * 0.62, radius * 0.5);
+    let base = radius + 2.5;
+    let point = |x: f64, y: f64| format!("{} -{}", format_px(x), format_px(y));
     format!(
         "M{}L{}L{}L{}L{}L{}L{}Z",
-        p(-w, low),
-        p(-w, low + h),
-        p(-w * 0.45, low + h * 0.5),
-        p(0.0, low + h * 1.15),
-        p(w * 0.45, low + h * 0.5),
-        p(w, low + h),
-        p(w, low)
+        point(-half_width, base),
+        point(-half_width, base + height),
+        point(-half_width * 0.45, base + height * 0.5),
+        point(0.0, base + height * 1.15),
+        point(half_width * 0.45, base + height * 0.5),
+        point(half_width, base + height),
+        point(half_width, base)
     )
 }
 
@@ -187,7 +192,9 @@ pub fn accessible_label(
     replica: &ReplicaView,
     name: impl Fn(u32) -> String,
 ) -> String {
-    let vote = appearance.vote.map_or_else(String::new, |to| format!(", voted for {}", name(to)));
+    let vote = appearance
+        .vote
+        .map_or_else(String::new, |candidate| format!(", voted for {}", name(candidate)));
     let mut status = match appearance.state {
         ReplicaState::Candidate | ReplicaState::PreCandidate => {
             format!("{}, {}", appearance.state.label(), appearance.status)

@@ -18,25 +18,29 @@ pub struct ReplicaLog {
     pub name: String,
     pub id: u32,
     /// The last index included in the snapshot.
-    pub snapshot: u64,
+    pub snapshot_index: u64,
     pub cells: Vec<EntryCell>,
     /// The leader's `matchIndex` and `nextIndex` for this replica.
     pub progress: Option<(u64, u64)>,
 }
 
-/// A replica's log from index `first`, compared with the leader's.
+/// A replica's log from index `first_index`, compared with the leader's.
 #[must_use]
-pub fn replica_log(replica: &ReplicaView, leader: Option<&ReplicaView>, first: u64) -> ReplicaLog {
-    let shown = replica.entries.iter().filter(|cell| cell.index >= first);
+pub fn replica_log(
+    replica: &ReplicaView,
+    leader: Option<&ReplicaView>,
+    first_index: u64,
+) -> ReplicaLog {
+    let visible = replica.entries.iter().filter(|entry| entry.index >= first_index);
     let progress = leader.and_then(|leader| {
-        let of = leader.progress.iter().find(|progress| progress.node == replica.id)?;
-        Some((of.match_index, of.next_index))
+        let follower = leader.progress.iter().find(|progress| progress.node == replica.id)?;
+        Some((follower.match_index, follower.next_index))
     });
     ReplicaLog {
         name: replica.name.clone(),
         id: replica.id.0,
-        snapshot: replica.snapshot_index,
-        cells: shown.map(|cell| entry_cell(replica, leader, cell)).collect(),
+        snapshot_index: replica.snapshot_index,
+        cells: visible.map(|entry| entry_cell(replica, leader, entry)).collect(),
         progress,
     }
 }
@@ -44,35 +48,36 @@ pub fn replica_log(replica: &ReplicaView, leader: Option<&ReplicaView>, first: u
 fn entry_cell(
     replica: &ReplicaView,
     leader: Option<&ReplicaView>,
-    cell: &LogEntryView,
+    entry: &LogEntryView,
 ) -> EntryCell {
-    let applied = cell.index <= replica.applied_index;
-    let committed = cell.index <= replica.commit_index;
+    let applied = entry.index <= replica.applied_index;
+    let committed = entry.index <= replica.commit_index;
     let other_leader = leader.filter(|leader| leader.id != replica.id);
     let differs = other_leader.is_some_and(|leader| {
         // Entries that the leader has compacted cannot be compared.
-        let same = |other: &LogEntryView| (other.term, other.digest) == (cell.term, cell.digest);
-        let other = leader.entries.iter().find(|other| other.index == cell.index);
-        cell.index > leader.snapshot_index && other.is_none_or(|other| !same(other))
+        let is_same_entry =
+            |other: &LogEntryView| (other.term, other.digest) == (entry.term, entry.digest);
+        let other = leader.entries.iter().find(|other| other.index == entry.index);
+        entry.index > leader.snapshot_index && other.is_none_or(|other| !is_same_entry(other))
     });
     let mut class = String::from("cell");
-    let mut description = format!("entry {}, term {}: {}", cell.index, cell.term, cell.text);
-    let mut add = |holds: bool, name: &str, what: &str| {
-        if holds {
-            class.push_str(name);
-            description.push_str(what);
+    let mut description = format!("entry {}, term {}: {}", entry.index, entry.term, entry.text);
+    let mut append_if = |condition: bool, class_suffix: &str, description_suffix: &str| {
+        if condition {
+            class.push_str(class_suffix);
+            description.push_str(description_suffix);
         }
     };
-    add(committed, " committed", ", known to be committed");
-    add(applied, " applied", ", applied");
-    add(!committed, "", ", not known to be committed");
-    add(differs, " differs", ", differs from the leader's log");
-    add(cell.kind == EntryKind::Members, " members", "");
-    let text = match cell.kind {
+    append_if(committed, " committed", ", known to be committed");
+    append_if(applied, " applied", ", applied");
+    append_if(!committed, "", ", not known to be committed");
+    append_if(differs, " differs", ", differs from the leader's log");
+    append_if(entry.kind == EntryKind::Members, " members", "");
+    let text = match entry.kind {
         EntryKind::NoOp => String::from("–"),
-        EntryKind::Command | EntryKind::Members => cell.text.clone(),
+        EntryKind::Command | EntryKind::Members => entry.text.clone(),
     };
-    EntryCell { index: cell.index, term: cell.term, class, text, description }
+    EntryCell { index: entry.index, term: entry.term, class, text, description }
 }
 
 #[cfg(test)]
@@ -86,10 +91,11 @@ mod tests {
     fn cells_show_applied_entries() {
         let mut session = Session::open(LABS, "raft a: 3 nodes\nat 1s c1: put x 1\nend 3s\n");
         session.seek(shardlab_ui::player::session::Time(2_500_000));
-        let all = view_model::replicas(&session);
-        let leader = all.iter().find(|replica| replica.is_leader()).expect("a leader is elected");
-        let row = replica_log(&all[0], Some(leader), 1);
-        assert_eq!(row.cells.len() as u64, all[0].last_index);
+        let replicas = view_model::replicas(&session);
+        let leader =
+            replicas.iter().find(|replica| replica.is_leader()).expect("a leader is elected");
+        let row = replica_log(&replicas[0], Some(leader), 1);
+        assert_eq!(row.cells.len() as u64, replicas[0].last_index);
         let last = row.cells.last().expect("the log is not empty");
         assert!(last.description.contains("put x 1"), "{}", last.description);
         assert!(last.class.contains("applied"), "{}", last.class);

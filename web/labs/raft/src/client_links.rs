@@ -14,13 +14,13 @@ pub fn ClientLinks(player: Player, layout: Memo<ClusterLayout>) -> impl IntoView
     let lines = Memo::new(move |_| {
         layout.with(|layout| {
             let mut lines: Vec<(String, bool)> = clients.with(|clients| {
-                let drawn = clients.iter().filter_map(|client| {
+                let links = clients.iter().filter_map(|client| {
                     let (from, from_radius) = *layout.marks.get(&client.id.0)?;
                     let (to, to_radius) = *layout.marks.get(&client.target?.0)?;
                     let chord = Chord::between(from, from_radius + 3.0, to, to_radius + 10.0, 0.0);
                     Some((chord.path(), client.pending_ops > 0))
                 });
-                drawn.collect()
+                links.collect()
             });
             lines.sort_unstable();
             lines.dedup();
@@ -31,7 +31,7 @@ pub fn ClientLinks(player: Player, layout: Memo<ClusterLayout>) -> impl IntoView
         <g class="asking" aria-hidden="true">
             {move || {
                 let lines = lines.get().into_iter();
-                lines.map(|(path, open)| view! { <path class=if open { "asks open" } else { "asks" } d=path></path> }).collect_view()
+                lines.map(|(path, has_pending_ops)| view! { <path class=if has_pending_ops { "asks open" } else { "asks" } d=path></path> }).collect_view()
             }}
         </g>
     }

@@ -20,14 +20,16 @@ pub fn EntryPanel(
     let position =
         Memo::new(move |_| replicas.read().iter().position(|replica| replica.name == name));
     let rows = Memo::new(move |_| {
-        replicas.with(|all| rows(position.get().and_then(|position| all.get(position)), index))
+        replicas.with(|replicas| {
+            rows(position.get().and_then(|position| replicas.get(position)), index)
+        })
     });
     // At a given index, the cluster and the term identify an entry.
-    let entry_in = move |replica: &ReplicaView| {
-        let cell = replica.entries.iter().find(|cell| cell.index == index)?;
-        Some((replica.cluster as usize, cell.term))
+    let entry_identity = move |replica: &ReplicaView| {
+        let entry = replica.entries.iter().find(|entry| entry.index == index)?;
+        Some((replica.cluster as usize, entry.term))
     };
-    let entry = Memo::new(move |_| entry_in(replicas.read().get(position.get()?)?));
+    let entry = Memo::new(move |_| entry_identity(replicas.read().get(position.get()?)?));
     let history = player.watch_run(move |session| {
         entry.get().map_or_else(Vec::new, |(cluster, term)| {
             view_model::entry_history(session, cluster, index, term)
@@ -38,7 +40,7 @@ pub fn EntryPanel(
         replicas
             .read()
             .iter()
-            .any(|replica| replica.commit_index >= index && entry_in(replica) == entry)
+            .any(|replica| replica.commit_index >= index && entry_identity(replica) == entry)
     });
     view! {
         <article class="panel-part" data-role="entry-panel">
@@ -58,10 +60,10 @@ fn rows(replica: Option<&ReplicaView>, index: u64) -> Vec<(String, String)> {
     let mut rows = Vec::new();
     let mut add = |label: &str, value: String| rows.push((label.to_owned(), value));
     let Some(replica) = replica else { return rows };
-    match replica.entries.iter().find(|cell| cell.index == index) {
-        Some(cell) => {
-            add("Command", cell.text.clone());
-            add("Term", cell.term.to_string());
+    match replica.entries.iter().find(|entry| entry.index == index) {
+        Some(entry) => {
+            add("Command", entry.text.clone());
+            add("Term", entry.term.to_string());
             let status = match () {
                 () if index <= replica.applied_index => "applied",
                 () if index <= replica.commit_index => "committed",

@@ -11,36 +11,43 @@ use shardlab_ui::player::session::{NodeSnapshot, PowerState};
 use shardlab_ui::player::{Player, SelectedItem};
 use shardlab_ui::views::action::{ScenarioAction, action, link_actions};
 
-pub(super) fn entry(player: Player, chosen: &SelectedItem) -> Option<AnyView> {
-    let SelectedItem::LogEntry(name, index) = chosen.clone() else { return None };
+pub(super) fn entry(player: Player, selected: &SelectedItem) -> Option<AnyView> {
+    let SelectedItem::LogEntry { node: name, index } = selected.clone() else { return None };
     Some(view! { <EntryPanel player=player name=name index=index /> }.into_any())
 }
 
 pub(super) fn node(player: Player, node: &NodeSnapshot) -> Option<NodeDetails> {
-    replicas(player).with(|all| {
-        let replica = all.iter().find(|replica| replica.id == node.id)?;
+    replicas(player).with(|replicas| {
+        let replica = replicas.iter().find(|replica| replica.id == node.id)?;
         let state = ReplicaState::of(node, replica);
         Some(NodeDetails {
             state: (state.css_class(), state.label()),
-            actions: actions(node, replica, all),
+            actions: actions(node, replica, replicas),
         })
     })
 }
 
 /// Raft-specific actions, in addition to those of every node.
-fn actions(node: &NodeSnapshot, replica: &ReplicaView, all: &[ReplicaView]) -> Vec<ScenarioAction> {
+fn actions(
+    node: &NodeSnapshot,
+    replica: &ReplicaView,
+    replicas: &[ReplicaView],
+) -> Vec<ScenarioAction> {
     let name = &node.name;
     let mut list = Vec::new();
     if node.power == PowerState::Up {
-        let has_leader = all.iter().any(|one| one.cluster == replica.cluster && one.is_leader());
+        let has_leader =
+            replicas.iter().any(|peer| peer.cluster == replica.cluster && peer.is_leader());
         if !replica.is_leader() && replica.membership == MembershipStatus::Voter {
             list.push(action("Start election", "next", format!("campaign {name}")));
             if has_leader {
-                let to = match name.split_once('.') {
-                    Some((cluster, short)) => format!("{cluster}: transfer leader to {short}"),
+                let statement = match name.split_once('.') {
+                    Some((cluster, short_name)) => {
+                        format!("{cluster}: transfer leader to {short_name}")
+                    }
                     None => format!("transfer leader to {name}"),
                 };
-                list.push(action("Transfer leadership", "redo", to));
+                list.push(action("Transfer leadership", "redo", statement));
             }
         }
         list.push(action("Snapshot", "export", format!("snapshot {name}")));

@@ -94,23 +94,23 @@ const LEGEND: [(MessageClass, &str); 6] = [
 ];
 
 fn replicas(player: Player) -> Memo<Vec<ReplicaView>> {
-    player.shared(|player| player.watch(view_model::replicas))
+    player.shared_memo(|player| player.watch(view_model::replicas))
 }
 
-fn stage(ground: StageContext) -> StageLayers {
-    let StageContext { player, small: is_thumbnail, clusters, .. } = ground;
-    let logged = move || if is_thumbnail { Vec::new() } else { clusters.get() };
+fn stage(context: StageContext) -> StageLayers {
+    let StageContext { player, thumbnail: is_thumbnail, clusters, .. } = context;
+    let clusters_with_logs = move || if is_thumbnail { Vec::new() } else { clusters.get() };
     StageLayers {
-        background: trail_canvases(ground).into_any(),
+        background: trail_canvases(context).into_any(),
         drawing: view! {
             <For each=move || clusters.get() key=|cluster| *cluster let:cluster>
-                <GroupView player=player cluster=cluster frame=ground.frame(cluster) is_thumbnail=is_thumbnail />
+                <GroupView player=player cluster=cluster frame=context.frame(cluster) is_thumbnail=is_thumbnail />
             </For>
         }
         .into_any(),
         overlay: view! {
-            <For each=logged key=|cluster| *cluster let:cluster>
-                <Logs player=player cluster=cluster frame=ground.frame(cluster) />
+            <For each=clusters_with_logs key=|cluster| *cluster let:cluster>
+                <Logs player=player cluster=cluster frame=context.frame(cluster) />
             </For>
         }
         .into_any(),
@@ -125,30 +125,32 @@ pub fn GroupView(
     is_thumbnail: bool,
 ) -> impl IntoView {
     let layout = ClusterLayout::watch(player, cluster, frame, is_thumbnail);
-    let name = player.watch_snapshot(move |scene| {
-        scene.clusters.get(cluster).map(|replica| replica.name.clone())
+    let name = player.watch_snapshot(move |snapshot| {
+        snapshot.clusters.get(cluster).map(|group| group.name.clone())
     });
     let state = Memo::new(move |_| {
-        replicas(player).with(|all| status_line(all, cluster, frame.get().width))
+        replicas(player).with(|replicas| status_line(replicas, cluster, frame.get().width))
     });
-    let narrow = Memo::new(move |_| frame.get().width < NARROW_WIDTH);
+    let is_narrow = Memo::new(move |_| frame.get().width < NARROW_WIDTH);
     let max_chars = Memo::new(move |_| (frame.get().width / 9.6) as u32);
     let title = Memo::new(move |_| match name.get().filter(|name| !name.is_empty()) {
-        Some(name) if narrow.get() => unit::truncate(name, f64::from(max_chars.get())),
+        Some(name) if is_narrow.get() => unit::truncate(name, f64::from(max_chars.get())),
         Some(name) => format!("{name} · raft"),
         None => "raft".to_owned(),
     });
-    let low = Memo::new(move |_| frame.get().height < COMPACT_HEIGHT);
-    let place = Memo::new(move |_| layout.with(|layout| (layout.geometry.center.x, layout.geometry.top)));
-    let above = Memo::new(move |_| place.get().1 - if low.get() { 8.0 } else { 28.0 });
-    let x = move || format_px(place.get().0);
+    let is_compact = Memo::new(move |_| frame.get().height < COMPACT_HEIGHT);
+    let title_anchor =
+        Memo::new(move |_| layout.with(|layout| (layout.geometry.center.x, layout.geometry.top)));
+    let title_y =
+        Memo::new(move |_| title_anchor.get().1 - if is_compact.get() { 8.0 } else { 28.0 });
+    let x = move || format_px(title_anchor.get().0);
     view! {
         <g class="group" data-role="group" data-cluster=move || name.get()>
             <Show when=move || !is_thumbnail>
-                <text class="ring-title" x=x y=move || format_px(above.get()) text-anchor="middle">
+                <text class="ring-title" x=x y=move || format_px(title_y.get()) text-anchor="middle">
                     {move || title.get()}
                 </text>
-                <text class="ring-second" display=move || low.get().then_some("none") x=x y=move || format_px(place.get().1 - 10.0) text-anchor="middle" data-role="group-state">
+                <text class="ring-second" display=move || is_compact.get().then_some("none") x=x y=move || format_px(title_anchor.get().1 - 10.0) text-anchor="middle" data-role="group-state">
                     {move || state.get()}
                 </text>
             </Show>
@@ -157,26 +159,26 @@ pub fn GroupView(
             <PartitionLines player=player layout=layout />
             <InnerNodes player=player layout=layout thumbnail=is_thumbnail />
             <MessageMarks player=player layout=layout thumbnail=is_thumbnail />
-            <For each=move || layout.with(|layout| layout.storage.clone()) key=|id| *id let:id>
+            <For each=move || layout.with(|layout| layout.storage_ids.clone()) key=|id| *id let:id>
                 <node::ReplicaMark player=player layout=layout id=id is_thumbnail=is_thumbnail />
             </For>
         </g>
     }
 }
 
-fn status_line(all: &[ReplicaView], cluster: usize, width: f64) -> String {
-    let members = || all.iter().filter(move |replica| replica.cluster as usize == cluster);
-    let short = |replica: &ReplicaView| display::short_name(&replica.name).to_owned();
+fn status_line(replicas: &[ReplicaView], cluster: usize, width: f64) -> String {
+    let members = || replicas.iter().filter(move |replica| replica.cluster as usize == cluster);
+    let short_name = |replica: &ReplicaView| display::short_name(&replica.name).to_owned();
     let leaders: Vec<&ReplicaView> = members().filter(|replica| replica.is_leader()).collect();
     let mut text = match leaders.as_slice() {
         [] => "no leader".to_owned(),
-        [one] if width < 200.0 => return format!("leader {}", short(one)),
-        [one] => format!("leader {}, term {}", short(one), one.term),
-        several => {
+        [leader] if width < 200.0 => return format!("leader {}", short_name(leader)),
+        [leader] => format!("leader {}, term {}", short_name(leader), leader.term),
+        leaders => {
             let join = |describe: &dyn Fn(&ReplicaView) -> String| {
-                several.iter().map(|one| describe(one)).collect::<Vec<String>>().join(" and ")
+                leaders.iter().map(|leader| describe(leader)).collect::<Vec<String>>().join(" and ")
             };
-            let (names, terms) = (join(&short), join(&|one| one.term.to_string()));
+            let (names, terms) = (join(&short_name), join(&|leader| leader.term.to_string()));
             if width < NARROW_WIDTH {
                 return format!("{names} claim leadership");
             }
@@ -184,10 +186,10 @@ fn status_line(all: &[ReplicaView], cluster: usize, width: f64) -> String {
         }
     };
     let newest = leaders.iter().max_by_key(|replica| replica.term);
-    if let Some(to) = newest.and_then(|replica| replica.transferee)
-        && let Some(to) = members().find(|replica| replica.id == to)
+    if let Some(transferee) = newest.and_then(|replica| replica.transferee)
+        && let Some(transferee) = members().find(|replica| replica.id == transferee)
     {
-        text.push_str(&format!(", transferring to {}", short(to)));
+        text.push_str(&format!(", transferring to {}", short_name(transferee)));
     }
     if width < NARROW_WIDTH {
         return text;
@@ -199,9 +201,10 @@ fn status_line(all: &[ReplicaView], cluster: usize, width: f64) -> String {
 /// The replica whose configuration is shown: the newest leader, else the one with the highest term
 /// and longest log.
 #[must_use]
-pub fn membership_source(all: &[ReplicaView], cluster: usize) -> Option<&ReplicaView> {
-    let members =
-        all.iter().filter(|replica| replica.cluster as usize == cluster && replica.role.is_some());
+pub fn membership_source(replicas: &[ReplicaView], cluster: usize) -> Option<&ReplicaView> {
+    let members = replicas
+        .iter()
+        .filter(|replica| replica.cluster as usize == cluster && replica.role.is_some());
     members.max_by_key(|replica| (replica.is_leader(), replica.term, replica.last_index))
 }
 

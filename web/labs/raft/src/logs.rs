@@ -10,8 +10,8 @@ use super::membership_source;
 use super::node::term_hue;
 use super::replicas;
 use shardlab_lab_raft::view_model::ReplicaView;
-use shardlab_layout::group::{log_window, split_frame};
 use shardlab_layout::point::{Rect, format_px};
+use shardlab_layout::replica_group::{log_window, split_frame};
 use shardlab_ui::player::session::PowerState;
 use shardlab_ui::player::{Player, SelectedItem};
 use shardlab_ui::views::display::short_name;
@@ -49,97 +49,106 @@ pub fn Logs(
 ) -> impl IntoView {
     let in_cluster = move |replica: &&ReplicaView| replica.cluster as usize == cluster;
     let ids = Memo::new(move |_| {
-        replicas(player).with(|all| {
-            all.iter().filter(in_cluster).map(|replica| replica.id.0).collect::<Vec<_>>()
+        replicas(player).with(|replicas| {
+            replicas.iter().filter(in_cluster).map(|replica| replica.id.0).collect::<Vec<_>>()
         })
     });
     let log_range = Memo::new(move |_| {
-        replicas(player).with(|all| {
-            let ends = || all.iter().filter(in_cluster);
+        replicas(player).with(|replicas| {
+            let members = || replicas.iter().filter(in_cluster);
             // The prefix that every replica has compacted needs only one column.
-            let min_snapshot = ends().map(|replica| replica.snapshot_index).min().unwrap_or(0);
-            let longest = ends().map(|replica| replica.last_index).max().unwrap_or(0);
+            let min_snapshot = members().map(|replica| replica.snapshot_index).min().unwrap_or(0);
+            let longest = members().map(|replica| replica.last_index).max().unwrap_or(0);
             // A long divergent tail must not push the shared entries out of view.
             let leader_last =
-                membership_source(all, cluster).map_or(longest, |replica| replica.last_index);
+                membership_source(replicas, cluster).map_or(longest, |replica| replica.last_index);
             let (first_index, last_index) =
                 log_window(min_snapshot, longest.min(leader_last + MAX_TAIL_COLUMNS), MAX_COLUMNS);
             LogWindow { first_index, last_index, longest }
         })
     });
     let hovered = RwSignal::new(None::<CellPosition>);
-    let text = Memo::new(move |_| {
+    let hovered_description = Memo::new(move |_| {
         let CellPosition { node_id: id, index } = hovered.get()?;
-        replicas(player).with(|all| {
-            let replica = all.iter().find(|replica| replica.id.0 == id)?;
-            let row = replica_log(replica, membership_source(all, cluster), index);
+        replicas(player).with(|replicas| {
+            let replica = replicas.iter().find(|replica| replica.id.0 == id)?;
+            let row = replica_log(replica, membership_source(replicas, cluster), index);
             let cell = row.cells.into_iter().find(|cell| cell.index == index)?;
             Some(format!("{}: {}", replica.name, cell.description))
         })
     });
-    let enter = move |event: Event| {
-        if let Some(place) = event_cell(&event) {
-            hovered.set(Some(place));
+    let on_hover = move |event: Event| {
+        if let Some(position) = event_cell(&event) {
+            hovered.set(Some(position));
         }
     };
-    let choose = move |event: &Event| {
+    let select_entry = move |event: &Event| {
         let Some(CellPosition { node_id: id, index }) = event_cell(event) else { return };
         event.stop_propagation();
-        let name = replicas(player).with_untracked(|all| {
-            all.iter().find(|replica| replica.id.0 == id).map(|replica| replica.name.clone())
+        let name = replicas(player).with_untracked(|replicas| {
+            replicas.iter().find(|replica| replica.id.0 == id).map(|replica| replica.name.clone())
         });
         if let Some(name) = name {
-            player.select(SelectedItem::LogEntry(name, index), false);
+            player.select(SelectedItem::LogEntry { node: name, index }, false);
         }
     };
-    let key = move |event: KeyboardEvent| {
+    let on_keydown = move |event: KeyboardEvent| {
         if matches!(event.key().as_str(), "Enter" | " ") {
             event.prevent_default();
-            choose(&event);
+            select_entry(&event);
         } else {
             move_focus(&event);
         }
     };
     // Roving tabindex: one cell is a tab stop, and arrow keys reach the others.
     let tab_stop = Memo::new(move |_| {
-        hovered.get().or_else(|| ids.with(|ids| ids.first().map(|id| CellPosition { node_id: *id, index: log_range.get().last_index })))
+        hovered.get().or_else(|| {
+            ids.with(|ids| {
+                ids.first()
+                    .map(|id| CellPosition { node_id: *id, index: log_range.get().last_index })
+            })
+        })
     });
-    let place = move || split_frame(frame.get(), ids.with(Vec::len)).1;
-    let has_room = Memo::new(move |_| place().height >= 1.0);
+    let grid_frame = move || split_frame(frame.get(), ids.with(Vec::len)).1;
+    let has_room = Memo::new(move |_| grid_frame().height >= 1.0);
     // With few columns, cells are wide enough to show their commands.
-    let column = Memo::new(move |_| {
+    let column_width = Memo::new(move |_| {
         let log_range = log_range.get();
         let columns = (log_range.last_index + 1 - log_range.first_index) as f64;
-        ((place().width - 80.0) / columns - 2.0).clamp(24.0, 88.0) as u32
+        ((grid_frame().width - 80.0) / columns - 2.0).clamp(24.0, 88.0) as u32
     });
-    let show_commands = Memo::new(move |_| column.get() >= 64);
-    let bounds = move || {
+    let show_commands = Memo::new(move |_| column_width.get() >= 64);
+    let window_caption = move || {
         log_range.with(|log_range| {
-            shardlab_layout::group::window_caption(log_range.first_index, log_range.last_index, log_range.longest)
+            shardlab_layout::replica_group::window_caption(
+                log_range.first_index,
+                log_range.last_index,
+                log_range.longest,
+            )
         })
     };
-    let above = move || split_frame(frame.get(), ids.with(Vec::len)).0;
-    let add = move |()| {
+    let group_frame = move || split_frame(frame.get(), ids.with(Vec::len)).0;
+    let add_node = move |()| {
         let name = player.read(|session| session.next_node_name(Some(cluster)));
         player.inject(&format!("join {name}"));
     };
     view! {
         <div
             class="group-tools"
-            class:narrow=move || above().width < 480.0
-            style:display=move || if above().width < MIN_WIDTH_FOR_ADD_BUTTON { "none" } else { "block" }
-            style:left=move || format!("{}px", format_px(above().x + if above().width < 480.0 { 4.0 } else { 12.0 }))
-            style:top=move || format!("{}px", format_px(above().y + 8.0))
+            class:narrow=move || group_frame().width < 480.0
+            style:display=move || if group_frame().width < MIN_WIDTH_FOR_ADD_BUTTON { "none" } else { "block" }
+            style:left=move || format!("{}px", format_px(group_frame().x + if group_frame().width < 480.0 { 4.0 } else { 12.0 }))
+            style:top=move || format!("{}px", format_px(group_frame().y + 8.0))
         >
-            <Button label="Add a node" icon="plus" class="small" data_role="group-add" on_press=add />
+            <Button label="Add a node" icon="plus" class="small" data_role="group-add" on_press=add_node />
         </div>
         <Show when=move || has_room.get()><div
             class="logs"
             data-role="logs"
-            style:left=move || format!("{}px", format_px(place().x))
-            style:top=move || format!("{}px", format_px(place().y))
-            style:width=move || format!("{}px", format_px(place().width))
-            style:height=move || format!("{}px", format_px(place().height))
+            style:left=move || format!("{}px", format_px(grid_frame().x))
+            style:top=move || format!("{}px", format_px(grid_frame().y))
+            style:width=move || format!("{}px", format_px(grid_frame().width))
+            style:height=move || format!("{}px", format_px(grid_frame().height))
         >
             <div class="logs-scroll">
                 <div
@@ -147,11 +156,11 @@ pub fn Logs(
                     role="grid"
                     aria-label="Logs"
                     style=("--columns", move || { let log_range = log_range.get(); (log_range.last_index + 1 - log_range.first_index).to_string() })
-                    style=("--column", move || format!("{}px", column.get()))
-                    on:mouseover=move |event: MouseEvent| enter(event.into())
-                    on:focusin=move |event| enter(event.into())
-                    on:click=move |event: MouseEvent| choose(&event)
-                    on:keydown=key
+                    style=("--column", move || format!("{}px", column_width.get()))
+                    on:mouseover=move |event: MouseEvent| on_hover(event.into())
+                    on:focusin=move |event| on_hover(event.into())
+                    on:click=move |event: MouseEvent| select_entry(&event)
+                    on:keydown=on_keydown
                 >
                     <div class="log-row head" role="row">
                         <span role="columnheader" class="log-name">"Log"</span>
@@ -166,11 +175,11 @@ pub fn Logs(
                 </div>
             </div>
             <p class="logs-told" data-role="cell-told">
-                {move || match text.get() {
+                {move || match hovered_description.get() {
                     Some(text) => Either::Left(view! { <span>{text}". "</span> }),
                     None => Either::Right(legend()),
                 }}
-                <span class="quiet">{bounds}</span>
+                <span class="quiet">{window_caption}</span>
             </p>
         </div></Show>
     }
@@ -201,10 +210,10 @@ fn LogRow(
 ) -> impl IntoView {
     let first_index = Memo::new(move |_| log_range.get().first_index);
     let log = Memo::new(move |_| {
-        replicas(player).with(|all| {
-            let replica = all.iter().find(|replica| replica.id.0 == id)?;
-            let leader = all.iter().filter(|one| one.cluster as usize == cluster);
-            let leader = leader.filter(|one| one.is_leader()).max_by_key(|one| one.term);
+        replicas(player).with(|replicas| {
+            let replica = replicas.iter().find(|replica| replica.id.0 == id)?;
+            let leader = replicas.iter().filter(|peer| peer.cluster as usize == cluster);
+            let leader = leader.filter(|peer| peer.is_leader()).max_by_key(|peer| peer.term);
             let mut row = replica_log(replica, leader, first_index.get());
             row.cells.retain(|cell| cell.index <= log_range.get().last_index);
             Some(row)
@@ -213,8 +222,10 @@ fn LogRow(
     let selected_index = Memo::new(move |_| {
         let name = log.with(|log| log.as_ref().map(|log| log.name.clone()).unwrap_or_default());
         player.selection.with(|selection| {
-            selection.iter().find_map(|one| match one {
-                SelectedItem::LogEntry(of, index) if *of == name => Some(*index),
+            selection.iter().find_map(|item| match item {
+                SelectedItem::LogEntry { node: node_name, index } if *node_name == name => {
+                    Some(*index)
+                }
                 _ => None,
             })
         })
@@ -223,27 +234,27 @@ fn LogRow(
         log.read().as_ref().map(|log| short_name(&log.name).to_owned()).unwrap_or_default()
     });
     let term = Memo::new(move |_| {
-        replicas(player).with(|all| {
-            all.iter().find(|replica| replica.id.0 == id).map_or(0, |replica| replica.term)
+        replicas(player).with(|replicas| {
+            replicas.iter().find(|replica| replica.id.0 == id).map_or(0, |replica| replica.term)
         })
     });
     let term = move || format!("t{}", term.get());
-    let down = player.watch_snapshot(move |scene| {
-        scene.nodes.iter().any(|node| node.id.0 == id && node.power == PowerState::Down)
+    let is_down = player.watch_snapshot(move |snapshot| {
+        snapshot.nodes.iter().any(|node| node.id.0 == id && node.power == PowerState::Down)
     });
-    let snapshot = Memo::new(move |_| log.read().as_ref().map_or(0, |log| log.snapshot));
+    let snapshot = Memo::new(move |_| log.read().as_ref().map_or(0, |log| log.snapshot_index));
     let progress = Memo::new(move |_| log.read().as_ref()?.progress);
     let indices = Memo::new(move |_| {
         log.read().iter().flat_map(|log| &log.cells).map(|cell| cell.index).collect::<Vec<_>>()
     });
     view! {
         <div class="log-row" role="row" data-log=name>
-            <span role="rowheader" class="log-name" class:fault=move || down.get()>{name}<small>{term}</small></span>
+            <span role="rowheader" class="log-name" class:fault=move || is_down.get()>{name}<small>{term}</small></span>
             {move || snapshot_block(snapshot.get(), first_index.get())}
             <For each=move || indices.get() key=|index| *index let:index>
                 <LogCell id=id index=index log=log first_index=first_index tab_stop=tab_stop selected_index=selected_index show_commands=show_commands />
             </For>
-            {move || progress.get().map(|(matched, next)| progress_marks(matched, next, first_index.get()))}
+            {move || progress.get().map(|(match_index, next_index)| progress_marks(match_index, next_index, first_index.get()))}
         </div>
     }
 }
@@ -303,12 +314,12 @@ fn snapshot_block(snapshot: u64, first_index: u64) -> impl IntoView {
 }
 
 /// The leader's view of a follower: a line up to `matchIndex` and a marker at `nextIndex`.
-fn progress_marks(matched: u64, next: u64, first_index: u64) -> impl IntoView {
-    let line = (matched >= first_index).then(|| {
-        view! { <i class="log-known" style:grid-column=columns_through(matched, first_index) aria-hidden="true"></i> }
+fn progress_marks(match_index: u64, next_index: u64, first_index: u64) -> impl IntoView {
+    let line = (match_index >= first_index).then(|| {
+        view! { <i class="log-known" style:grid-column=columns_through(match_index, first_index) aria-hidden="true"></i> }
     });
-    let marker = (next >= first_index && next > matched + 1).then(|| {
-        view! { <i class="log-next" style:grid-column=grid_column(next, first_index).to_string() aria-hidden="true"></i> }
+    let marker = (next_index >= first_index && next_index > match_index + 1).then(|| {
+        view! { <i class="log-next" style:grid-column=grid_column(next_index, first_index).to_string() aria-hidden="true"></i> }
     });
     (line, marker)
 }
@@ -324,8 +335,8 @@ fn event_cell(event: &Event) -> Option<CellPosition> {
 
 fn move_focus(event: &KeyboardEvent) {
     let Some(CellPosition { index, .. }) = event_cell(event) else { return };
-    let here = event.target().and_then(|target| target.dyn_into::<web_sys::Element>().ok());
-    let Some(row) = here.and_then(|cell| cell.parent_element()) else { return };
+    let focused = event.target().and_then(|target| target.dyn_into::<web_sys::Element>().ok());
+    let Some(row) = focused.and_then(|cell| cell.parent_element()) else { return };
     let (row, index) = match event.key().as_str() {
         "ArrowLeft" => (Some(row), index - 1),
         "ArrowRight" => (Some(row), index + 1),

@@ -9,8 +9,8 @@ use super::appearance::{
 };
 use super::membership_source;
 use super::replicas;
-use shardlab_layout::group::arc_path;
 use shardlab_layout::point::{Point, format_px};
+use shardlab_layout::replica_group::arc_path;
 use shardlab_layout::unit;
 use shardlab_ui::cluster::layout::ClusterLayout;
 use shardlab_ui::player::{Player, SelectedItem};
@@ -37,18 +37,21 @@ pub fn ReplicaMark(
     is_thumbnail: bool,
 ) -> impl IntoView {
     let display: Memo<Option<ReplicaDisplay>> = Memo::new(move |_| {
-        player.snapshot.with(|scene| {
-            replicas(player).with(|all| {
-                let node = scene.nodes.iter().find(|node| node.id.0 == id)?;
-                let replica = all.iter().find(|replica| replica.id.0 == id)?;
+        player.snapshot.with(|snapshot| {
+            replicas(player).with(|replicas| {
+                let node = snapshot.nodes.iter().find(|node| node.id.0 == id)?;
+                let replica = replicas.iter().find(|replica| replica.id.0 == id)?;
                 let name = |other: u32| {
-                    let of = all.iter().find(|replica| replica.id.0 == other);
-                    of.map(|replica| replica.name.clone()).unwrap_or_default()
+                    let peer = replicas.iter().find(|replica| replica.id.0 == other);
+                    peer.map(|replica| replica.name.clone()).unwrap_or_default()
                 };
-                let face =
-                    appearance(node, replica, membership_source(all, replica.cluster as usize));
-                let sentence = accessible_label(&face, replica, name);
-                Some(ReplicaDisplay { appearance: face, accessible_label: sentence })
+                let replica_appearance = appearance(
+                    node,
+                    replica,
+                    membership_source(replicas, replica.cluster as usize),
+                );
+                let label = accessible_label(&replica_appearance, replica, name);
+                Some(ReplicaDisplay { appearance: replica_appearance, accessible_label: label })
             })
         })
     });
@@ -68,90 +71,110 @@ pub fn ReplicaMark(
     let term = Memo::new(move |_| {
         display.with(|display| display.as_ref().map_or(0, |display| display.appearance.term))
     });
-    let at = Memo::new(move |_| layout.with(|layout| layout.marks.get(&id).copied().unwrap_or_default()));
-    let radius = Memo::new(move |_| at.get().1);
-    let spot = Memo::new(move |_| {
+    let center_and_radius = Memo::new(move |_| {
+        layout.with(|layout| layout.marks.get(&id).copied().unwrap_or_default())
+    });
+    let radius = Memo::new(move |_| center_and_radius.get().1);
+    let node_position = Memo::new(move |_| {
         layout.with(|layout| {
-            let place = layout.storage.iter().position(|one| *one == id)?;
-            layout.geometry.nodes.get(place).copied()
+            let index = layout.storage_ids.iter().position(|other| *other == id)?;
+            layout.geometry.nodes.get(index).copied()
         })
     });
-    let has_labels = Memo::new(move |_| !is_thumbnail && layout.with(|layout| layout.geometry.show_labels));
-    let chosen =
+    let has_labels =
+        Memo::new(move |_| !is_thumbnail && layout.with(|layout| layout.geometry.show_labels));
+    let is_selected =
         Memo::new(move |_| name.with(|name| player.is_selected(&SelectedItem::Node(name.clone()))));
-    let choose =
+    let select_node =
         move |extend: bool| player.select(SelectedItem::Node(name.get_untracked()), extend);
-    let click = move |event: MouseEvent| {
+    let on_click = move |event: MouseEvent| {
         event.stop_propagation();
-        choose(event.shift_key() || event.ctrl_key() || event.meta_key());
+        select_node(event.shift_key() || event.ctrl_key() || event.meta_key());
     };
-    let key = move |event: KeyboardEvent| {
+    let on_keydown = move |event: KeyboardEvent| {
         if matches!(event.key().as_str(), "Enter" | " ") {
             event.prevent_default();
             event.stop_propagation();
-            choose(event.shift_key());
+            select_node(event.shift_key());
         }
     };
     // Arcs show the remaining fraction of the election timeout or lease.
-    let remaining = move |pick: fn(&ReplicaAppearance) -> Option<(u64, u64)>| {
-        let span = display.with(|display| display.as_ref().and_then(|display| pick(&display.appearance)));
-        span.map_or(0.0, |(since, until)| {
+    let remaining_fraction = move |interval_of: fn(&ReplicaAppearance) -> Option<(u64, u64)>| {
+        let interval = display
+            .with(|display| display.as_ref().and_then(|display| interval_of(&display.appearance)));
+        interval.map_or(0.0, |(since, until)| {
             let now = player.render_time();
             until.saturating_sub(now) as f64 / until.saturating_sub(since).max(1) as f64
         })
     };
-    let timer_arc = move || arc_path(radius.get() + 5.0, remaining(|face| face.election_timer));
-    let lease = move || arc_path(radius.get() + 5.0, remaining(|face| face.lease));
+    let timer_arc = move || {
+        arc_path(
+            radius.get() + 5.0,
+            remaining_fraction(|replica_appearance| replica_appearance.election_timer),
+        )
+    };
+    let lease_arc = move || {
+        arc_path(
+            radius.get() + 5.0,
+            remaining_fraction(|replica_appearance| replica_appearance.lease),
+        )
+    };
     // The arrow points at the candidate that this replica voted for.
     let vote_arrow = move || {
-        let to = display.with(|display| display.as_ref().and_then(|display| display.appearance.vote))?;
+        let to =
+            display.with(|display| display.as_ref().and_then(|display| display.appearance.vote))?;
         let (to, _) = layout.with(|layout| layout.marks.get(&to).copied())?;
-        let (from, radius) = at.get();
+        let (from, radius) = center_and_radius.get();
         let length = from.distance(to).max(1.0);
         let (x, y) = ((to.x - from.x) / length, (to.y - from.y) / length);
-        let p = |along: f64, aside: f64| {
-            format!("{} {}", format_px(x * along - y * aside), format_px(y * along + x * aside))
+        let point = |along: f64, across: f64| {
+            format!("{} {}", format_px(x * along - y * across), format_px(y * along + x * across))
         };
-        let near = radius + 2.0;
-        Some(format!("M{}L{}L{}Z", p(near, -4.5), p(near + 8.0, 0.0), p(near, 4.5)))
+        let base = radius + 2.0;
+        Some(format!("M{}L{}L{}Z", point(base, -4.5), point(base + 8.0, 0.0), point(base, 4.5)))
     };
-    let offset = move || {
-        spot.get().map_or_else(Point::default, |spot| {
-            Point::new(spot.label.x - spot.at.x, spot.label.y - spot.at.y)
+    let label_offset = move || {
+        node_position.get().map_or_else(Point::default, |node_position| {
+            Point::new(
+                node_position.label.x - node_position.center.x,
+                node_position.label.y - node_position.center.y,
+            )
         })
     };
-    let words =
-        move || display.with(|display| display.as_ref().map(|display| display.appearance.status.clone()));
-    let faults =
-        move || display.with(|display| display.as_ref().map(|display| display.appearance.faults.clone()));
+    let status = move || {
+        display.with(|display| display.as_ref().map(|display| display.appearance.status.clone()))
+    };
+    let faults = move || {
+        display.with(|display| display.as_ref().map(|display| display.appearance.faults.clone()))
+    };
     let clock = move || {
-        let ahead =
-            display.with(|display| display.as_ref().map_or(0, |display| display.appearance.clock_offset));
-        (ahead.unsigned_abs() >= 1_000).then(|| {
-            let sign = if ahead < 0 { "−" } else { "+" };
-            format!("clock {sign}{}", unit::time(ahead.unsigned_abs() as f64))
+        let offset_micros = display
+            .with(|display| display.as_ref().map_or(0, |display| display.appearance.clock_offset));
+        (offset_micros.unsigned_abs() >= 1_000).then(|| {
+            let sign = if offset_micros < 0 { "−" } else { "+" };
+            format!("clock {sign}{}", unit::time(offset_micros.unsigned_abs() as f64))
         })
     };
     view! {
         <g
-            class=move || format!("node replica {} {}{}", state.get().dom_name(), state.get().css_class(), if chosen.get() { " chosen" } else { "" }) + if removed.get() { " out" } else { "" }
+            class=move || format!("node replica {} {}{}", state.get().dom_name(), state.get().css_class(), if is_selected.get() { " chosen" } else { "" }) + if removed.get() { " out" } else { "" }
             data-node=move || name.get()
             data-role="replica"
             data-state=move || state.get().dom_name()
             data-term=move || term.get().to_string()
             role=(!is_thumbnail).then_some("button")
             tabindex=(!is_thumbnail).then_some("0")
-            aria-pressed=move || (!is_thumbnail).then(|| chosen.get().to_string())
-            style:transform=move || format!("translate({}px,{}px)", format_px(at.get().0.x), format_px(at.get().0.y))
+            aria-pressed=move || (!is_thumbnail).then(|| is_selected.get().to_string())
+            style:transform=move || format!("translate({}px,{}px)", format_px(center_and_radius.get().0.x), format_px(center_and_radius.get().0.y))
             style=("--hue", move || term_hue(term.get()))
-            on:click=click
-            on:keydown=key
+            on:click=on_click
+            on:keydown=on_keydown
         >
             <title>{move || display.with(|display| display.as_ref().map(|display| display.accessible_label.clone()).unwrap_or_default())}</title>
             <circle class="node-halo" r=move || format_px(radius.get() + 9.0)></circle>
             <path class="node-disk" d=move || outline(state.get(), radius.get())></path>
             <path class="replica-wait" d=timer_arc></path>
-            <path class="replica-lease" d=lease></path>
+            <path class="replica-lease" d=lease_arc></path>
             <path class="replica-vote" d=vote_arrow></path>
             <Show when=move || state.get() == ReplicaState::Leader><path class="replica-crown" d=move || crown(radius.get())></path></Show>
             <text class="node-name" text-anchor="middle" dy="0.36em" style:font-size=move || format!("{}px", format_px((radius.get() * 0.66).clamp(7.0, 14.0)))>
@@ -165,14 +188,14 @@ pub fn ReplicaMark(
             <Show when=move || has_labels.get()>
                 <text
                     class="node-figure"
-                    text-anchor=move || spot.get().map_or("start", |spot| spot.anchor)
-                    x=move || format_px(offset().x)
-                    y=move || format_px(offset().y)
+                    text-anchor=move || node_position.get().map_or("start", |node_position| node_position.anchor)
+                    x=move || format_px(label_offset().x)
+                    y=move || format_px(label_offset().y)
                 >
                     <tspan>{move || format!("term {}", term.get())}</tspan>
-                    <tspan class="node-doing" x=move || format_px(offset().x) dy="1.25em">{words}</tspan>
-                    <tspan class="node-doing" x=move || format_px(offset().x) dy=move || clock().map(|_| "1.25em")>{clock}</tspan>
-                    <tspan class="node-ails" x=move || format_px(offset().x) dy="1.25em">{faults}</tspan>
+                    <tspan class="node-doing" x=move || format_px(label_offset().x) dy="1.25em">{status}</tspan>
+                    <tspan class="node-doing" x=move || format_px(label_offset().x) dy=move || clock().map(|_| "1.25em")>{clock}</tspan>
+                    <tspan class="node-ails" x=move || format_px(label_offset().x) dy="1.25em">{faults}</tspan>
                 </text>
             </Show>
         </g>

@@ -26,17 +26,18 @@ pub fn ReadGuarantees(player: Player) -> impl IntoView {
     let modes = player.watch_text(view_model::read_modes);
     let metrics = player.final_metrics();
     let row = |(name, mode): &(String, ReadMode), metrics: &[MetricView]| {
-        let (guaranteed, fresh) = guarantee(*mode);
-        let note = match metrics.iter().find(|it| it.matches("stale-reads", name) && it.value != 0) {
-            Some(stale) => &stale.formatted,
-            None if fresh => "0",
-            None => "0, not guaranteed",
-        };
+        let (description, forbids_stale_reads) = guarantee(*mode);
+        let stale_reads =
+            match metrics.iter().find(|it| it.matches("stale-reads", name) && it.value != 0) {
+                Some(stale) => &stale.formatted,
+                None if forbids_stale_reads => "0",
+                None => "0, not guaranteed",
+            };
         view! {
             <tr>
                 <th scope="row">{mode.keyword()}{(!name.is_empty() && name != mode.keyword()).then(|| format!(" ({name})"))}</th>
-                <td class="words">{guaranteed}</td>
-                <td>{note.to_owned()}</td>
+                <td class="words">{description}</td>
+                <td>{stale_reads.to_owned()}</td>
             </tr>
         }
     };

@@ -15,18 +15,18 @@ const MAX_EVENTS: usize = 6;
 #[component]
 pub fn RequestForm(player: Player) -> impl IntoView {
     let clients = player.watch(clients);
-    let picked = RwSignal::new(String::new());
+    let dropdown_client = RwSignal::new(String::new());
     // A client selected on the stage overrides the drop-down.
     let client = Memo::new(move |_| {
         let clients = clients.get();
-        let chosen = player.selection.with(|chosen| {
-            chosen.iter().find_map(|one| match one {
+        let stage_selection = player.selection.with(|stage_selection| {
+            stage_selection.iter().find_map(|item| match item {
                 SelectedItem::Node(name) if clients.contains(name) => Some(name.clone()),
                 _ => None,
             })
         });
-        let picked = Some(picked.get()).filter(|name| clients.contains(name));
-        chosen.or(picked).or_else(|| clients.first().cloned()).unwrap_or_default()
+        let dropdown_client = Some(dropdown_client.get()).filter(|name| clients.contains(name));
+        stage_selection.or(dropdown_client).or_else(|| clients.first().cloned()).unwrap_or_default()
     });
     let verb = RwSignal::new("put".to_owned());
     let key = RwSignal::new("x".to_owned());
@@ -46,10 +46,13 @@ pub fn RequestForm(player: Player) -> impl IntoView {
             "scan" => format!("scan {key} 10"),
             verb => format!("{verb} {key}"),
         };
-        let by = Some(read_mode.get_untracked()).filter(|by| !by.is_empty());
-        let by = by.filter(|_| verb.with_untracked(|verb| verb == "get"));
-        let by = by.map_or_else(String::new, |by| format!(" by {by}"));
-        player.inject(&format!("{}: {operation}{by}", client.get_untracked()));
+        let read_mode_clause =
+            Some(read_mode.get_untracked()).filter(|read_mode_clause| !read_mode_clause.is_empty());
+        let read_mode_clause =
+            read_mode_clause.filter(|_| verb.with_untracked(|verb| verb == "get"));
+        let read_mode_clause = read_mode_clause
+            .map_or_else(String::new, |read_mode_clause| format!(" by {read_mode_clause}"));
+        player.inject(&format!("{}: {operation}{read_mode_clause}", client.get_untracked()));
     };
     let state = player.watch_text(move |session| {
         player.throttled_revision.track();
@@ -61,15 +64,15 @@ pub fn RequestForm(player: Player) -> impl IntoView {
     });
     let waiting =
         move || !player.playing.get() && state.get().is_some_and(|client| client.pending_ops > 0);
-    let is = move |verbs: &[&str]| verb.with(|verb| verbs.contains(&verb.as_str()));
+    let verb_is_one_of = move |verbs: &[&str]| verb.with(|verb| verbs.contains(&verb.as_str()));
     view! {
         <form class="ask" data-role="ask" on:submit=submit>
-            <Select label="Client" role_name="ask-client" options=clients value=client set_value=picked.write_only() />
+            <Select label="Client" role_name="ask-client" options=clients value=client set_value=dropdown_client.write_only() />
             <Select label="Operation" role_name="ask-verb" options=OPERATIONS.map(str::to_owned).to_vec() value=verb set_value=verb.write_only() />
             {field("Key", "ask-key", key)}
-            <Show when=move || is(&["cas"])>{field("Expected value", "ask-expected", expected)}</Show>
-            <Show when=move || is(&["put", "cas", "append"])>{field("Value", "ask-value", value)}</Show>
-            <Show when=move || is(&["get"])>
+            <Show when=move || verb_is_one_of(&["cas"])>{field("Expected value", "ask-expected", expected)}</Show>
+            <Show when=move || verb_is_one_of(&["put", "cas", "append"])>{field("Value", "ask-value", value)}</Show>
+            <Show when=move || verb_is_one_of(&["get"])>
                 <Select label="Read mode" role_name="ask-reading" options=read_modes() value=read_mode set_value=read_mode.write_only() />
             </Show>
             <button type="submit" class="button small main" data-role="ask-send">"Send"</button>
@@ -88,23 +91,24 @@ pub fn RequestForm(player: Player) -> impl IntoView {
 
 /// The existing clients, or the one that the first operation would create.
 fn clients(session: &Session) -> Vec<String> {
-    let all = view_model::clients(session);
-    let mut names: Vec<String> = all.iter().map(|one| session.name(one.id)).collect();
+    let clients = view_model::clients(session);
+    let mut names: Vec<String> = clients.iter().map(|client| session.name(client.id)).collect();
     names.truncate(20);
     if names.is_empty() {
-        let several = session.scenario().clusters.len() > 1;
+        let has_multiple_clusters = session.scenario().clusters.len() > 1;
         let first = session.clusters_of::<raft::Process>().into_iter().next();
-        let cluster = first.and_then(|at| session.scenario().clusters.get(at));
-        let prefix = cluster.filter(|_| several).map(|spec| format!("{}.", spec.name));
+        let cluster = first.and_then(|index| session.scenario().clusters.get(index));
+        let prefix =
+            cluster.filter(|_| has_multiple_clusters).map(|spec| format!("{}.", spec.name));
         names.push(format!("{}c1", prefix.unwrap_or_default()));
     }
     names
 }
 
 fn read_modes() -> Vec<String> {
-    let keywords = raft::keywords::READ_MODES.iter().map(|(word, _)| match *word {
+    let keywords = raft::keywords::READ_MODES.iter().map(|(keyword, _)| match *keyword {
         "within" => "within 500ms".to_owned(),
-        word => word.to_owned(),
+        keyword => keyword.to_owned(),
     });
     std::iter::once(String::new()).chain(keywords).collect()
 }
@@ -133,8 +137,8 @@ fn Select(
 ) -> impl IntoView {
     let option = move |option: String| {
         let text = if option.is_empty() { "cluster default" } else { &option }.to_owned();
-        let own = option.clone();
-        view! { <option value=option prop:selected=move || value.read() == own>{text}</option> }
+        let option_value = option.clone();
+        view! { <option value=option prop:selected=move || value.read() == option_value>{text}</option> }
     };
     view! {
         <label>

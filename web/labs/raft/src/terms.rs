@@ -28,14 +28,14 @@ pub fn TermLane(
         <div class="lane marks terms" data-role="terms">
             {move || {
                 let (scale, end) = (scale.get(), end.get());
-                let band = |term: LeaderTermView| band(player, &term, scale, end);
-                terms.get().into_iter().filter_map(band).collect_view()
+                let term_bar = |term: LeaderTermView| term_bar(player, &term, scale, end);
+                terms.get().into_iter().filter_map(term_bar).collect_view()
             }}
         </div>
     }
 }
 
-fn band(
+fn term_bar(
     player: Player,
     term: &LeaderTermView,
     scale: TimeScale,

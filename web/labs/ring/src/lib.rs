@@ -10,7 +10,7 @@ use shardlab_ui::views::matrix;
 
 pub const UI: LabUi = LabUi {
     clusters: Session::clusters_of::<ring::Process>,
-    stage: |ground| ring_layers(ground, |_, _, _| ().into_any()),
+    stage: |context| ring_layers(context, |_, _, _| ().into_any()),
     stage_label: Some("Ring"),
     legend: &LEGEND,
     charts: |player| view! { <Transfers player=player /> }.into_any(),
@@ -26,8 +26,8 @@ pub const UI: LabUi = LabUi {
 fn Transfers(player: Player) -> impl IntoView {
     let transfers = player.watch_run(view_model::final_transfers);
     let to_matrix = |transfers: &view_model::Transfers| {
-        let order: Vec<&str> = transfers.nodes.iter().map(String::as_str).collect();
-        matrix::titled_matrix(&transfers.cluster, &transfers.pairs, &order)
+        let node_order: Vec<&str> = transfers.nodes.iter().map(String::as_str).collect();
+        matrix::titled_matrix(&transfers.cluster, &transfers.pairs, &node_order)
     };
     matrix::matrices(Memo::new(move |_| transfers.read().iter().filter_map(to_matrix).collect()))
 }

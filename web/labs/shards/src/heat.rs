@@ -43,16 +43,16 @@ const METRICS: [(HeatMetric, &str); 8] = [
 
 impl HeatMetric {
     /// Latency is a mean; queue is the total waiting time.
-    fn value(self, it: HeatCell) -> u64 {
+    fn value(self, cell: HeatCell) -> u64 {
         match self {
-            Self::All => u64::from(it.reads) + u64::from(it.writes),
-            Self::Reads => u64::from(it.reads),
-            Self::Writes => u64::from(it.writes),
-            Self::Bytes => it.bytes,
-            Self::Cpu => it.service_time.0,
-            Self::Queue => it.wait_time.0,
-            Self::Failed => u64::from(it.failed),
-            Self::Latency => it.latency.0.checked_div(u64::from(it.completed)).unwrap_or(0),
+            Self::All => u64::from(cell.reads) + u64::from(cell.writes),
+            Self::Reads => u64::from(cell.reads),
+            Self::Writes => u64::from(cell.writes),
+            Self::Bytes => cell.bytes,
+            Self::Cpu => cell.service_time.0,
+            Self::Queue => cell.wait_time.0,
+            Self::Failed => u64::from(cell.failed),
+            Self::Latency => cell.latency.0.checked_div(u64::from(cell.completed)).unwrap_or(0),
         }
     }
 
@@ -70,9 +70,9 @@ impl HeatMetric {
 
 #[component]
 fn MetricButtons(metric: RwSignal<HeatMetric>) -> impl IntoView {
-    let buttons = METRICS.map(|(one, label)| {
+    let buttons = METRICS.map(|(option, label)| {
         view! {
-            <Button label=label class="small" pressed=Memo::new(move |_| metric.get() == one) on_press=move |()| metric.set(one) />
+            <Button label=label class="small" pressed=Memo::new(move |_| metric.get() == option) on_press=move |()| metric.set(option) />
         }
     });
     view! { <div class="button-row">{buttons.into_iter().collect_view()}</div> }
@@ -107,10 +107,14 @@ fn StoreChart(player: Player, cluster: usize, metric: RwSignal<HeatMetric>) -> i
 }
 
 fn to_chart(map: &HeatMap, metric: HeatMetric) -> HeatMapData {
-    let (unit, divisor) =
-        if metric == HeatMetric::Queue { ("waiting", map.bucket_width.0) } else { (metric.unit(), 1) };
-    let row =
-        |row: &HeatRow| row.counts.iter().map(|it| metric.value(*it).div_ceil(divisor)).collect();
+    let (unit, divisor) = if metric == HeatMetric::Queue {
+        ("waiting", map.bucket_width.0)
+    } else {
+        (metric.unit(), 1)
+    };
+    let row = |row: &HeatRow| {
+        row.counts.iter().map(|cell| metric.value(*cell).div_ceil(divisor)).collect()
+    };
     let interval = map.bucket_width.0 as f64;
     HeatMapData {
         title: "Load per shard, up to the current time",
@@ -162,17 +166,17 @@ fn StoreHeat(player: Player, cluster: usize, metric: RwSignal<HeatMetric>) -> im
 }
 
 fn heat_svg(map: &HeatMap, metric: HeatMetric) -> impl IntoView + use<> {
-    let max = map.rows.iter().flat_map(|row| &row.counts).map(|it| metric.value(*it)).max();
+    let max = map.rows.iter().flat_map(|row| &row.counts).map(|cell| metric.value(*cell)).max();
     let max = max.unwrap_or(0);
     let (width, height) = (map.columns() * CELL_SIZE.0, map.rows.len() * CELL_SIZE.1);
     let shades = (1..SHADES).map(|shade| {
-        view! { <path class=format!("heat-{shade}") d=cells(map, metric, max, shade)></path> }
+        view! { <path class=format!("heat-{shade}") d=cells_path(map, metric, max, shade)></path> }
     });
     view! {
         <svg viewBox=format!("0 0 {width} {height}") preserveAspectRatio="none" aria-hidden="true">
             {shades.collect_view()}
-            <path class="heat-moves" d=moves(map)></path>
-            <path class="heat-edges" d=edges(map, width)></path>
+            <path class="heat-moves" d=migrations_path(map)></path>
+            <path class="heat-edges" d=boundaries_path(map, width)></path>
         </svg>
     }
 }
@@ -190,11 +194,11 @@ fn shade(count: u64, max: u64) -> u32 {
 }
 
 /// The SVG path of all cells with one shade.
-fn cells(map: &HeatMap, metric: HeatMetric, max: u64, wanted: u32) -> String {
+fn cells_path(map: &HeatMap, metric: HeatMetric, max: u64, target_shade: u32) -> String {
     let mut path = String::new();
     for (y, row) in map.rows.iter().enumerate() {
         for (x, count) in row.counts.iter().enumerate() {
-            if shade(metric.value(*count), max) == wanted {
+            if shade(metric.value(*count), max) == target_shade {
                 let (left, top) = (x * CELL_SIZE.0, y * CELL_SIZE.1);
                 path +=
                     &format!("M{left} {top}h{}v{}h-{}z", CELL_SIZE.0, CELL_SIZE.1 - 1, CELL_SIZE.0);
@@ -205,7 +209,7 @@ fn cells(map: &HeatMap, metric: HeatMetric, max: u64, wanted: u32) -> String {
 }
 
 /// A vertical line for each migration, at the time when the new owner began to serve.
-fn moves(map: &HeatMap) -> String {
+fn migrations_path(map: &HeatMap) -> String {
     let mut path = String::new();
     for (y, row) in map.rows.iter().enumerate() {
         for at in &row.moves {
@@ -217,12 +221,12 @@ fn moves(map: &HeatMap) -> String {
 }
 
 /// A line at each region's start key, for the lifetime of that boundary.
-fn edges(map: &HeatMap, width: usize) -> String {
+fn boundaries_path(map: &HeatMap, width: usize) -> String {
     let mut path = String::new();
-    for edge in &map.boundaries {
-        let y = f64::from(edge.position) * CELL_SIZE.1 as f64 / 1_000.0;
-        let end = edge.until.map_or(width as f64, |upto| time_to_x(map, upto));
-        path += &format!("M{:.1} {y:.1}H{end:.1}", time_to_x(map, edge.from));
+    for boundary in &map.boundaries {
+        let y = f64::from(boundary.position) * CELL_SIZE.1 as f64 / 1_000.0;
+        let end = boundary.until.map_or(width as f64, |until| time_to_x(map, until));
+        path += &format!("M{:.1} {y:.1}H{end:.1}", time_to_x(map, boundary.from));
     }
     path
 }
@@ -231,9 +235,9 @@ fn caption(map: &HeatMap, metric: HeatMetric) -> String {
     let sum = |row: &HeatRow| {
         metric.value(row.counts.iter().copied().fold(HeatCell::default(), HeatCell::combine))
     };
-    let all: u64 = map.rows.iter().map(sum).sum();
-    let max = map.rows.iter().flat_map(|row| &row.counts).map(|it| metric.value(*it)).max();
-    let (max, column) = (max.unwrap_or(0) as f64, unit::time(map.bucket_width.0 as f64));
+    let total: u64 = map.rows.iter().map(sum).sum();
+    let max = map.rows.iter().flat_map(|row| &row.counts).map(|cell| metric.value(*cell)).max();
+    let (max, column_duration) = (max.unwrap_or(0) as f64, unit::time(map.bucket_width.0 as f64));
     let Some(busiest) = map.rows.iter().max_by_key(|row| sum(row)) else { return String::new() };
     if max == 0.0 && metric == HeatMetric::Cpu && map.overhead.0 == 0 {
         return "This scenario has no CPU costs. Add a line such as \"node message 100us\" to set \
@@ -241,37 +245,43 @@ fn caption(map: &HeatMap, metric: HeatMetric) -> String {
             .to_owned();
     }
     if max == 0.0 {
-        return format!("No activity. Each column spans {column}.");
+        return format!("No activity. Each column spans {column_duration}.");
     }
     let (name, busiest_total) = (&busiest.name, sum(busiest));
     let subject = match (map.boundaries.is_empty(), metric) {
         (true, HeatMetric::Latency) => format!("{name} has the highest latency:"),
-        (false, HeatMetric::Latency) => format!("The range starting at {name} has the highest latency:"),
+        (false, HeatMetric::Latency) => {
+            format!("The range starting at {name} has the highest latency:")
+        }
         (true, _) => format!("{name} has"),
         (false, _) => format!("The range starting at {name} has"),
     };
-    let queue =
-        |waited: f64| format!("{:.2} operations waiting", waited / map.bucket_width.0 as f64);
+    let format_queue = |wait_micros: f64| {
+        format!("{:.2} operations waiting", wait_micros / map.bucket_width.0 as f64)
+    };
     let amount = match metric {
         HeatMetric::Queue => format!(
             "the longest queue: {} on average",
-            queue(busiest_total as f64 / busiest.counts.len() as f64)
+            format_queue(busiest_total as f64 / busiest.counts.len() as f64)
         ),
         HeatMetric::Latency => {
             format!("{} on average", unit::format_value(busiest_total as f64, metric.unit()))
         }
         _ => {
-            let share = unit::percent(busiest_total as f64 / all.max(1) as f64);
-            format!("{share} of {}", unit::format_value(all as f64, metric.unit()))
+            let share = unit::percent(busiest_total as f64 / total.max(1) as f64);
+            format!("{share} of {}", unit::format_value(total as f64, metric.unit()))
         }
     };
-    let lines = match map.boundaries.len() {
+    let line_legend = match map.boundaries.len() {
         0 => "vertical lines mark migrations",
         _ => "horizontal lines mark region boundaries",
     };
-    let strongest =
-        if metric == HeatMetric::Queue { queue(max) } else { unit::format_value(max, metric.unit()) };
-    let rest = match metric {
+    let max_label = if metric == HeatMetric::Queue {
+        format_queue(max)
+    } else {
+        unit::format_value(max, metric.unit())
+    };
+    let overhead_note = match metric {
         HeatMetric::Cpu => format!(
             " Work not tied to a key, such as heartbeats and acknowledgements, has taken {}.",
             unit::time(map.overhead.0 as f64)
@@ -279,8 +289,8 @@ fn caption(map: &HeatMap, metric: HeatMetric) -> String {
         _ => String::new(),
     };
     format!(
-        "{subject} {amount}.{rest} The strongest shade represents {strongest}, and each fainter \
-         shade half as much. Each column spans {column}; {lines}."
+        "{subject} {amount}.{overhead_note} The strongest shade represents {max_label}, and each fainter \
+         shade half as much. Each column spans {column_duration}; {line_legend}."
     )
 }
 

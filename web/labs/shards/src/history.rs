@@ -1,7 +1,7 @@
 //! Lists shard configurations, newest first, with their reasons and migrations.
 
 use leptos::prelude::*;
-use shardlab_lab_shards::fact::{MigrationView, ShardedStoreView};
+use shardlab_lab_shards::inspect::{MigrationView, ShardedStoreView};
 use shardlab_lab_shards::view_model;
 use shardlab_layout::unit;
 use shardlab_ui::player::Player;
@@ -80,21 +80,21 @@ fn Configuration(
 
 fn migration_row(player: Player, store: &str, migration: &MigrationView) -> impl IntoView + use<> {
     let class = if labels::migration_commands(migration).is_empty() { "" } else { "waiting" };
-    let reverse = migration
+    let revert = migration
         .can_revert
         .then(|| (format!("move {} to {}", migration.shard, migration.from), "Revert"));
     let commands = labels::migration_commands(migration)
         .iter()
         .map(|(command, label)| (format!("{command} {}", migration.shard), *label));
-    let commands = commands.chain(reverse).map(|(command, label)| {
+    let commands = commands.chain(revert).map(|(command, label)| {
         let command = labels::scoped_statement(store, &command);
-        let act = move |_| {
+        let on_click = move |_| {
             // Move focus first, because this button is about to be removed.
             focus("configurations");
             player.inject(&command);
         };
-        let said = format!("{label} migration of {}", migration.shard);
-        view! { " "<button type="button" class="button small" data-role="move-order" aria-label=said on:click=act>{label}</button> }
+        let accessible_label = format!("{label} migration of {}", migration.shard);
+        view! { " "<button type="button" class="button small" data-role="move-order" aria-label=accessible_label on:click=on_click>{label}</button> }
     });
     view! {
         <tr class=class data-role="shard-move">
@@ -102,7 +102,7 @@ fn migration_row(player: Player, store: &str, migration: &MigrationView) -> impl
             <td>{format!("{} → {}", migration.from, migration.to)}</td>
             <td>
                 {labels::migration_summary(migration)}
-                {labels::progress(migration).map(|said| view! { " "<small data-role="move-progress">{said}</small> })}
+                {labels::progress(migration).map(|progress| view! { " "<small data-role="move-progress">{progress}</small> })}
                 {commands.collect_view()}
             </td>
             <td>{unit::time(migration.downtime.0 as f64)}</td>

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use shardlab_lab_shards::fact::{
+use shardlab_lab_shards::inspect::{
     MigrationPhase, MigrationStatus, MigrationView, RegionView, ShardGroupView, ShardMachineView,
     ShardRole, ShardTile, ShardedStoreView,
 };
@@ -22,30 +22,36 @@ pub fn title(store: &ShardedStoreView) -> String {
     let tiles = store.groups.iter().flat_map(|it| &it.tiles);
     // A migrating shard has a tile in both groups.
     let shards = tiles.map(|it| &it.shard).collect::<BTreeSet<_>>().len();
-    let s = if shards == 1 { "" } else { "s" };
+    let plural = if shards == 1 { "" } else { "s" };
     let groups = if groups == 1 { "1 group".to_owned() } else { format!("{groups} groups") };
-    let size =
-        format!("{shards} {}{s} on {groups}, {} migration", shard_noun(store), store.strategy.keyword());
+    let size = format!(
+        "{shards} {}{plural} on {groups}, {} migration",
+        shard_noun(store),
+        store.strategy.keyword()
+    );
     if store.name.is_empty() { size } else { format!("{}: {size}", store.name) }
 }
 
 /// The CSS class and text of the status line.
 #[must_use]
 pub fn status(store: &ShardedStoreView) -> (&'static str, String) {
-    let Some(last) = store.configurations.first() else {
+    let Some(latest) = store.configurations.first() else {
         return ("waiting", "The controller has no leader yet".to_owned());
     };
-    let head = format!("Configuration {}: {}", last.epoch, last.reason);
-    let head = match store.rate_limit {
+    let prefix = format!("Configuration {}: {}", latest.epoch, latest.reason);
+    let prefix = match store.rate_limit {
         Some(limit) => {
-            format!("{head}. Migrations are limited to {}/s per machine", unit::bytes(limit as f64))
+            format!(
+                "{prefix}. Migrations are limited to {}/s per machine",
+                unit::bytes(limit as f64)
+            )
         }
-        None => head,
+        None => prefix,
     };
     match store.unavailable.as_slice() {
-        [] => ("good", format!("{head}. Every {} is available.", shard_noun(store))),
-        [shard] => ("waiting", format!("{head}. Unavailable: {shard}.")),
-        several => ("waiting", format!("{head}. Unavailable: {}.", several.join(" "))),
+        [] => ("good", format!("{prefix}. Every {} is available.", shard_noun(store))),
+        [shard] => ("waiting", format!("{prefix}. Unavailable: {shard}.")),
+        shards => ("waiting", format!("{prefix}. Unavailable: {}.", shards.join(" "))),
     }
 }
 
@@ -55,27 +61,29 @@ pub fn group(group: &ShardGroupView) -> String {
         Some(leader) => format!("led by {leader}"),
         None => "no leader".to_owned(),
     };
-    let gone = if group.is_member { "" } else { ", removed" };
-    format!("{leader}, configuration {}{gone}", group.epoch)
+    let membership_note = if group.is_member { "" } else { ", removed" };
+    format!("{leader}, configuration {}{membership_note}", group.epoch)
 }
 
 /// The CSS class and description of a shard's state in one group.
 #[must_use]
 pub fn tile(tile: &ShardTile) -> (&'static str, String) {
-    let other = tile.other.as_deref().unwrap_or("another group");
+    let other = tile.peer_group.as_deref().unwrap_or("another group");
     match tile.role {
         ShardRole::Served => ("served", "served here".to_owned()),
         ShardRole::Awaited => ("awaited", format!("incoming from {other}")),
-        ShardRole::HandedOff => ("given", format!("handed off to {other}, retained until installed there")),
+        ShardRole::HandedOff => {
+            ("given", format!("handed off to {other}, retained until installed there"))
+        }
     }
 }
 
 #[must_use]
 pub fn locks(tile: &ShardTile) -> Option<String> {
-    match tile.locked.as_slice() {
+    match tile.locked_key_names.as_slice() {
         [] => None,
-        [one] => Some(format!("{one} locked")),
-        [one, other] => Some(format!("{one} and {other} locked")),
+        [key] => Some(format!("{key} locked")),
+        [key, other] => Some(format!("{key} and {other} locked")),
         all => Some(format!("{} keys locked", all.len())),
     }
 }
@@ -89,21 +97,24 @@ pub fn region(region: &RegionView) -> (String, String) {
         (first, "") => format!("from {first}"),
         (first, next) => format!("{first} – {next}"),
     };
-    let old = match region.versions {
+    let old_versions = match region.versions {
         0 => String::new(),
         count => format!(" with {}", unit::format_value(count as f64, "old versions")),
     };
     let requests = if region.load == 1 { "request" } else { "requests" };
-    (keys, format!("{}{old}, {} {requests}/s", unit::bytes(region.bytes as f64), region.load))
+    (
+        keys,
+        format!("{}{old_versions}, {} {requests}/s", unit::bytes(region.bytes as f64), region.load),
+    )
 }
 
-fn phase(phase: MigrationPhase, part: u64) -> String {
+fn phase(phase: MigrationPhase, percent: u64) -> String {
     match phase {
         MigrationPhase::Waiting => "pending".to_owned(),
-        MigrationPhase::Copying => format!("copying {part} %"),
+        MigrationPhase::Copying => format!("copying {percent} %"),
         MigrationPhase::CatchingUp => "catching up".to_owned(),
         MigrationPhase::Switching => "switching".to_owned(),
-        MigrationPhase::Fetching => format!("fetching {part} %"),
+        MigrationPhase::Fetching => format!("fetching {percent} %"),
         MigrationPhase::CleaningUp => "cleaning up".to_owned(),
     }
 }
@@ -112,20 +123,22 @@ fn phase(phase: MigrationPhase, part: u64) -> String {
 #[must_use]
 pub fn migration_hint(tile: &ShardTile) -> Option<String> {
     let arrow = if tile.role == ShardRole::HandedOff { '→' } else { '←' };
-    let other = tile.other.as_ref().map(|other| format!("{arrow} {other}"));
-    let all: Vec<String> =
-        other.into_iter().chain(tile.phase.map(|(current, percent)| phase(current, percent))).collect();
+    let other = tile.peer_group.as_ref().map(|other| format!("{arrow} {other}"));
+    let all: Vec<String> = other
+        .into_iter()
+        .chain(tile.phase.map(|(current, percent)| phase(current, percent)))
+        .collect();
     (!all.is_empty()).then(|| all.join(", "))
 }
 
 #[must_use]
 pub fn machine(machine: &ShardMachineView) -> String {
-    let each = machine.replicas.iter().map(|it| match it.is_leader {
-        true => format!("{} (leader)", it.group),
-        false => it.group.clone(),
+    let roles = machine.replicas.iter().map(|replica| match replica.is_leader {
+        true => format!("{} (leader)", replica.group),
+        false => replica.group.clone(),
     });
     match machine.is_up {
-        true => format!("{}: {}", machine.name, each.collect::<Vec<_>>().join(", ")),
+        true => format!("{}: {}", machine.name, roles.collect::<Vec<_>>().join(", ")),
         false => format!("{}: down", machine.name),
     }
 }
@@ -139,7 +152,7 @@ pub fn migration_summary(migration: &MigrationView) -> String {
         (false, 0) => size,
         (true, 0) => format!("{size}, verified"),
         (false, _) => format!("checksum mismatch; {size}"),
-        (true, bad) => format!("{size}, verified on attempt {}", bad + 1),
+        (true, mismatches) => format!("{size}, verified on attempt {}", mismatches + 1),
     };
     match (migration.state, migration.is_unavailable, bytes) {
         (MigrationStatus::Finished, ..) => size,
@@ -153,15 +166,15 @@ pub fn migration_summary(migration: &MigrationView) -> String {
 /// Phase, rate and remaining time; `None` once the migration has ended.
 #[must_use]
 pub fn progress(migration: &MigrationView) -> Option<String> {
-    let part = phase(migration.phase?, migration.percent_copied);
+    let phase_label = phase(migration.phase?, migration.percent_copied);
     match migration.state {
         MigrationStatus::Finished | MigrationStatus::Cancelled => None,
-        MigrationStatus::Paused => Some(format!("{part}, paused")),
+        MigrationStatus::Paused => Some(format!("{phase_label}, paused")),
         MigrationStatus::Running => {
-            let rate = format!("{part}, {}/s", unit::bytes(migration.rate as f64));
+            let rate = format!("{phase_label}, {}/s", unit::bytes(migration.rate as f64));
             Some(match migration.time_remaining {
-                Some(left) if migration.percent_copied < 100 => {
-                    format!("{rate}, {} left", unit::time(left.0 as f64))
+                Some(remaining) if migration.percent_copied < 100 => {
+                    format!("{rate}, {} left", unit::time(remaining.0 as f64))
                 }
                 _ => rate,
             })
@@ -227,7 +240,7 @@ pub fn compare_strategies(stores: &[ShardedStoreView]) -> Option<String> {
     for store in stores {
         times.push((longest_unavailability(store)?, store));
     }
-    let (least, best) = times.iter().min_by_key(|(time, _)| *time)?;
+    let (shortest, best) = times.iter().min_by_key(|(time, _)| *time)?;
     if stores.iter().all(|store| store.strategy == best.strategy) {
         return None;
     }
@@ -235,8 +248,10 @@ pub fn compare_strategies(stores: &[ShardedStoreView]) -> Option<String> {
     let others: Vec<String> = others
         .map(|(time, store)| format!("{} with {}", store.name, unit::time(*time as f64)))
         .collect();
-    let why = match best.strategy {
-        MigrationStrategy::StopCopy => "there was little data to copy after the source stopped serving",
+    let reason = match best.strategy {
+        MigrationStrategy::StopCopy => {
+            "there was little data to copy after the source stopped serving"
+        }
         MigrationStrategy::CatchUp => {
             "the source kept serving during the copy and paused only for the final writes"
         }
@@ -246,11 +261,13 @@ pub fn compare_strategies(stores: &[ShardedStoreView]) -> Option<String> {
         MigrationStrategy::DualWrite => {
             "writes went to both source and destination, so no catch-up was needed"
         }
-        MigrationStrategy::AtomicSlot => "writes were paused only while the replication stream drained",
+        MigrationStrategy::AtomicSlot => {
+            "writes were paused only while the replication stream drained"
+        }
     };
-    let time = unit::time(*least as f64);
+    let time = unit::time(*shortest as f64);
     Some(format!(
-        "Shortest downtime: {} with {time}, because {why}. Others: {}.",
+        "Shortest downtime: {} with {time}, because {reason}. Others: {}.",
         best.name,
         others.join(", ")
     ))
@@ -273,23 +290,23 @@ mod tests {
                     at 2s resume-move s0\nend 4s";
         let mut session = Session::open(LABS, text);
         while !session.compute(10_000) {}
-        let mut at = |millis: u64| {
+        let mut migration_at = |millis: u64| {
             session.seek(shardlab_ui::player::session::Time(millis * 1_000));
-            let fact = view_model::store(&session, 0).expect("cluster 0 is a sharded store");
-            let all = fact.configurations.into_iter().flat_map(|it| it.moves);
+            let store = view_model::store(&session, 0).expect("cluster 0 is a sharded store");
+            let all = store.configurations.into_iter().flat_map(|it| it.moves);
             all.last().expect("a migration exists")
         };
-        let going = at(1_400);
-        let label = progress(&going).expect("the migration is running");
+        let running = migration_at(1_400);
+        let label = progress(&running).expect("the migration is running");
         assert!(label.contains(" left") && label.contains("/s"), "{label}");
         assert!(label.starts_with("copying "), "{label}");
-        assert_eq!(migration_commands(&going)[0], ("pause-move", "Pause"));
-        let paused = at(1_900);
+        assert_eq!(migration_commands(&running)[0], ("pause-move", "Pause"));
+        let paused = migration_at(1_900);
         assert!(progress(&paused).is_some_and(|label| label.ends_with("paused")));
         assert_eq!(migration_commands(&paused)[0], ("resume-move", "Resume"));
-        let done = at(4_000);
+        let done = migration_at(4_000);
         assert_eq!((progress(&done), migration_commands(&done).len()), (None, 0));
-        assert!(done.can_revert && !going.can_revert);
+        assert!(done.can_revert && !running.can_revert);
     }
 
     #[test]
@@ -298,37 +315,37 @@ mod tests {
         let mut session = Session::open(LABS, text);
         while !session.compute(10_000) {}
         session.seek(session.end());
-        let fact = view_model::store(&session, 0).expect("cluster 0 is a sharded store");
-        assert_eq!(title(&fact), "a: 6 shards on 3 groups, stop-copy migration");
-        let (class, label) = status(&fact);
+        let store = view_model::store(&session, 0).expect("cluster 0 is a sharded store");
+        assert_eq!(title(&store), "a: 6 shards on 3 groups, stop-copy migration");
+        let (class, label) = status(&store);
         assert_eq!(class, "good");
         assert!(label.starts_with("Configuration 3: g3 is ready to receive shards"), "{label}");
-        assert_eq!(fact.configurations[0].moves.len(), 2);
-        let tiles: usize = fact.groups.iter().map(|it| it.tiles.len()).sum();
-        assert_eq!((fact.groups.len(), tiles, fact.machines.len()), (3, 6, 7));
-        assert!(group(&fact.groups[0]).contains("led by"));
-        assert!(machine(&fact.machines[0]).contains("n1: "));
+        assert_eq!(store.configurations[0].moves.len(), 2);
+        let tiles: usize = store.groups.iter().map(|it| it.tiles.len()).sum();
+        assert_eq!((store.groups.len(), tiles, store.machines.len()), (3, 6, 7));
+        assert!(group(&store.groups[0]).contains("led by"));
+        assert!(machine(&store.machines[0]).contains("n1: "));
     }
 
     #[test]
     fn lock_follows_key_unless_split_drops_it() {
         let text = include_str!("../../../../static/scenarios/shards/region-locks.lab");
-        let shown = |text: &str, at: u64| {
+        let locks_at = |text: &str, millis: u64| {
             let mut session = Session::open(LABS, text);
             while !session.compute(10_000) {}
-            session.seek(shardlab_ui::player::session::Time(at * 1_000));
-            let fact = view_model::store(&session, 0).expect("cluster 0 is a sharded store");
-            let of = |group: &ShardGroupView| {
+            session.seek(shardlab_ui::player::session::Time(millis * 1_000));
+            let store = view_model::store(&session, 0).expect("cluster 0 is a sharded store");
+            let group_locks = |group: &ShardGroupView| {
                 let tiles = group.tiles.iter().filter_map(|it| Some((&it.shard, locks(it)?)));
                 tiles
                     .map(|(shard, locks)| format!("{} {shard}: {locks}", group.name))
                     .collect::<Vec<_>>()
             };
-            fact.groups.iter().flat_map(of).collect::<String>()
+            store.groups.iter().flat_map(group_locks).collect::<String>()
         };
-        let all = [800, 1_080, 1_250, 1_900, 2_400].map(|at| shown(text, at));
+        let all = [800, 1_080, 1_250, 1_900, 2_400].map(|millis| locks_at(text, millis));
         assert_eq!(all, ["", "g1 s0: x locked", "g1 s1: x locked", "g2 s1: x locked", ""]);
-        assert_eq!(shown(&format!("{text}bug split-loses-locks"), 1_250), "");
+        assert_eq!(locks_at(&format!("{text}bug split-loses-locks"), 1_250), "");
     }
 
     #[test]
@@ -337,9 +354,9 @@ mod tests {
         let mut session = Session::open(LABS, text);
         while !session.compute(10_000) {}
         session.seek(session.end());
-        let fact = view_model::store(&session, 0).expect("cluster 0 is a sharded store");
-        assert_eq!(title(&fact), "1 region on 2 groups, stop-copy migration");
-        assert!(status(&fact).1.ends_with("Every region is available."));
+        let store = view_model::store(&session, 0).expect("cluster 0 is a sharded store");
+        assert_eq!(title(&store), "1 region on 2 groups, stop-copy migration");
+        assert!(status(&store).1.ends_with("Every region is available."));
         let label = |first: &str, next: &str| {
             let keys = (first.to_owned(), next.to_owned());
             region(&RegionView { keys, bytes: 2_000, load: 7, versions: 0 }).0

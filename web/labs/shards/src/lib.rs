@@ -9,16 +9,18 @@ pub mod selection;
 
 use leptos::either::Either;
 use leptos::prelude::*;
-use shardlab_lab_shards::fact::{ShardGroupView, ShardMachineView, ShardTile, ShardedStoreView};
+use shardlab_lab_shards::inspect::{ShardGroupView, ShardMachineView, ShardTile, ShardedStoreView};
 use shardlab_lab_shards::{Process, view_model};
-use shardlab_layout::yardstick::{ComparisonSpec, REQUEST_COMPARISON};
+use shardlab_layout::comparison_spec::{ComparisonSpec, REQUEST_COMPARISON};
 use shardlab_ui::lab::{LabUi, Panel};
 use shardlab_ui::player::session::{MessageClass, Session};
 use shardlab_ui::player::{Player, SelectedItem};
 
 pub const UI: LabUi = LabUi {
     clusters: Session::clusters_of::<Process>,
-    sheet: Some(|player, cluster, is_thumbnail| view! { <StorePanel player cluster is_thumbnail /> }.into_any()),
+    sheet: Some(|player, cluster, is_thumbnail| {
+        view! { <StorePanel player cluster is_thumbnail /> }.into_any()
+    }),
     legend: &LEGEND,
     charts: |player| view! { <heat::Charts player /> }.into_any(),
     time_series: &["latency", "throughput", "failed"],
@@ -131,14 +133,14 @@ fn overview(
 }
 
 fn toolbar(player: Player, cluster: usize, store: &ShardedStoreView) -> impl IntoView + use<> {
-    let add = move |_| {
+    let add_machine = move |_| {
         let name = player.read(|session| session.next_node_name(Some(cluster)));
         player.inject(&format!("join {name}"));
     };
     let (command, label) = labels::throttle(store);
     view! {
         <div class="button-row">
-            <button type="button" class="button small" data-role="add-machine" on:click=add>"Add machine and group"</button>
+            <button type="button" class="button small" data-role="add-machine" on:click=add_machine>"Add machine and group"</button>
             <button type="button" class="button small" data-role="throttle" on:click=move |_| player.inject(&command)>{label}</button>
         </div>
     }
@@ -176,7 +178,12 @@ impl GroupAction {
         Some(Self { command, shard })
     }
 
-    fn button(self, player: Player, group: &str, selected_shard: SelectedShard) -> impl IntoView + use<> {
+    fn button(
+        self,
+        player: Player,
+        group: &str,
+        selected_shard: SelectedShard,
+    ) -> impl IntoView + use<> {
         let (role, text, label) = match &self.shard {
             Some(shard) => ("move-shard", format!("Move {shard} here"), None),
             None => ("group-leave", "Remove".to_owned(), Some(format!("Remove {group}"))),
@@ -204,9 +211,16 @@ fn Group(
         let store = store.read();
         let store = store.as_ref()?;
         let group = store.groups.get(index)?;
-        Some((group.clone(), GroupAction::new(store, group, selected_shard.get()).filter(|_| !is_thumbnail)))
+        Some((
+            group.clone(),
+            GroupAction::new(store, group, selected_shard.get()).filter(|_| !is_thumbnail),
+        ))
     });
-    move || state.get().map(|(group, action)| group_view(player, &group, action, selected_shard, is_thumbnail))
+    move || {
+        state
+            .get()
+            .map(|(group, action)| group_view(player, &group, action, selected_shard, is_thumbnail))
+    }
 }
 
 fn group_view(
@@ -227,57 +241,61 @@ fn group_view(
     }
 }
 
-fn tile(fact: &ShardTile, selected_shard: SelectedShard, is_thumbnail: bool) -> impl IntoView + use<> {
-    let (class, label) = labels::tile(fact);
+fn tile(
+    tile: &ShardTile,
+    selected_shard: SelectedShard,
+    is_thumbnail: bool,
+) -> impl IntoView + use<> {
+    let (class, label) = labels::tile(tile);
     let class = format!("tile {class}");
-    let shard = fact.shard.clone();
+    let shard = tile.shard.clone();
     let content = view! {
         {shard.clone()}
-        {labels::migration_hint(fact).map(|way| view! { <small>{way}</small> })}
-        {fact.region.as_ref().filter(|_| !is_thumbnail).map(labels::region).map(|(keys, weight)| view! {
-            <small data-role="region">{keys}<br/>{weight}</small>
+        {labels::migration_hint(tile).map(|hint| view! { <small>{hint}</small> })}
+        {tile.region.as_ref().filter(|_| !is_thumbnail).map(labels::region).map(|(keys, size_and_load)| view! {
+            <small data-role="region">{keys}<br/>{size_and_load}</small>
         })}
-        {labels::locks(fact).map(|locks| view! { <small class="locks" data-role="locks">{locks}</small> })}
+        {labels::locks(tile).map(|locks| view! { <small class="locks" data-role="locks">{locks}</small> })}
         <span class="hidden-words">{label.clone()}</span>
     };
     if is_thumbnail {
         return Either::Left(view! { <span class=class title=label>{content}</span> });
     }
-    let is_picked = selected_shard.with(|it| it.as_ref() == Some(&shard));
-    let pick = {
+    let is_selected = selected_shard.with(|it| it.as_ref() == Some(&shard));
+    let toggle_selection = {
         let shard = shard.clone();
         move |event: web_sys::MouseEvent| {
             event.stop_propagation();
-            selected_shard.set((!is_picked).then(|| shard.clone()));
+            selected_shard.set((!is_selected).then(|| shard.clone()));
         }
     };
     Either::Right(view! {
-        <button type="button" class=class data-role="shard" data-shard=shard title=label aria-pressed=is_picked.to_string() on:click=pick>{content}</button>
+        <button type="button" class=class data-role="shard" data-shard=shard title=label aria-pressed=is_selected.to_string() on:click=toggle_selection>{content}</button>
     })
 }
 
-fn machine(player: Player, fact: &ShardMachineView) -> impl IntoView + use<> {
-    let name = fact.name.clone();
-    let choose = move |event: web_sys::MouseEvent| {
+fn machine(player: Player, machine: &ShardMachineView) -> impl IntoView + use<> {
+    let name = machine.name.clone();
+    let on_click = move |event: web_sys::MouseEvent| {
         event.stop_propagation();
         player.select(SelectedItem::Node(name.clone()), false);
     };
-    let replicas = fact.replicas.iter().map(|it| {
-        let group = if fact.is_controller { "controller".to_owned() } else { it.group.clone() };
-        view! { <span class="replica" class:leads=it.is_leader>{group}{it.is_leader.then(|| view! { <span class="hidden-words">" leader"</span> })}</span> }
+    let replicas = machine.replicas.iter().map(|replica| {
+        let group = if machine.is_controller { "controller".to_owned() } else { replica.group.clone() };
+        view! { <span class="replica" class:leads=replica.is_leader>{group}{replica.is_leader.then(|| view! { <span class="hidden-words">" leader"</span> })}</span> }
     });
-    let drain = fact.is_drained.map(|is_drained| {
+    let drain = machine.is_drained.map(|is_drained| {
         let (command, label) = if is_drained { ("undrain", "Undrain") } else { ("drain", "Drain") };
-        let (command, said) = (format!("{command} {}", fact.name), format!("{label} {}", fact.name));
-        view! { <button type="button" class="button small" data-role="drain" aria-label=said on:click=move |_| player.inject(&command)>{label}</button> }
+        let (command, accessible_label) = (format!("{command} {}", machine.name), format!("{label} {}", machine.name));
+        view! { <button type="button" class="button small" data-role="drain" aria-label=accessible_label on:click=move |_| player.inject(&command)>{label}</button> }
     });
     view! {
         <li>
-            <button type="button" class="machine" class:off=!fact.is_up data-role="machine" data-node=fact.name.clone()
-                title=labels::machine(fact) on:click=choose>
-                <b>{fact.name.clone()}</b>
-                {(!fact.is_up).then(|| view! { <small>"down"</small> })}
-                {(fact.is_drained == Some(true)).then(|| view! { <small>"drained"</small> })}
+            <button type="button" class="machine" class:off=!machine.is_up data-role="machine" data-node=machine.name.clone()
+                title=labels::machine(machine) on:click=on_click>
+                <b>{machine.name.clone()}</b>
+                {(!machine.is_up).then(|| view! { <small>"down"</small> })}
+                {(machine.is_drained == Some(true)).then(|| view! { <small>"drained"</small> })}
                 {replicas.collect_view()}
             </button>
             {drain}

@@ -22,43 +22,43 @@ pub(crate) fn Monitor(player: Player) -> impl IntoView {
 #[component]
 fn Gauges(player: Player, cluster: usize) -> impl IntoView {
     let name = player.watch_text(move |session| view_model::name(session, cluster));
-    let readings = player.watch(move |session| view_model::readings(session, cluster));
+    let samples = player.watch(move |session| view_model::readings(session, cluster));
     let fallback = || view! { <p class="quiet">"Gauges are sampled once per second."</p> };
     view! {
-        <Show when=move || !readings.read().is_empty() fallback>
+        <Show when=move || !samples.read().is_empty() fallback>
             {move || name.get().map(|name| view! { <b>{name}</b> })}
             <Tables title="Gauges">
                 <table class="metrics gauges">
                     <thead><tr><th scope="col">"Gauge"</th><th scope="col">"History"</th><th scope="col">"Now"</th></tr></thead>
-                    <tbody>{move || gauge_rows(&readings.read())}</tbody>
+                    <tbody>{move || gauge_rows(&samples.read())}</tbody>
                 </table>
             </Tables>
-            <ul class="reasons" aria-label="Alerts, newest first" data-role="alerts">{move || alert_items(player, &readings.read())}</ul>
+            <ul class="reasons" aria-label="Alerts, newest first" data-role="alerts">{move || alert_items(player, &samples.read())}</ul>
         </Show>
     }
 }
 
-fn gauge_rows(readings: &[GaugeSample]) -> impl IntoView + use<> {
-    let last = readings.last().copied().unwrap_or_default();
-    let rows = GAUGES.iter().enumerate().map(|(at, gauge)| {
-        let limit = match at {
+fn gauge_rows(samples: &[GaugeSample]) -> impl IntoView + use<> {
+    let last = samples.last().copied().unwrap_or_default();
+    let rows = GAUGES.iter().enumerate().map(|(gauge_index, gauge)| {
+        let alert_condition = match gauge_index {
             MIGRATION_RATE => "alerts if unthrottled under high load".to_owned(),
             _ => format!("alerts above {}", (gauge.to_number)(gauge.threshold).format()),
         };
-        let value = (gauge.to_number)(last.values[at]).format();
+        let value = (gauge.to_number)(last.values[gauge_index]).format();
         view! {
-            <tr class=last.is_alerting(at).then_some("fault") data-role="gauge">
-                <th scope="row">{gauge.name}<br/><small>{limit}</small></th>
-                <td>{sparkline(readings, at)}</td>
-                <td>{value}{last.is_alerting(at).then(|| view! { <br/><b>"alert"</b> })}</td>
+            <tr class=last.is_alerting(gauge_index).then_some("fault") data-role="gauge">
+                <th scope="row">{gauge.name}<br/><small>{alert_condition}</small></th>
+                <td>{sparkline(samples, gauge_index)}</td>
+                <td>{value}{last.is_alerting(gauge_index).then(|| view! { <br/><b>"alert"</b> })}</td>
             </tr>
         }
     });
     rows.collect_view()
 }
 
-fn alert_items(player: Player, readings: &[GaugeSample]) -> impl IntoView + use<> {
-    let items = alerts(readings).into_iter().rev().take(MAX_ALERTS).map(|alert| {
+fn alert_items(player: Player, samples: &[GaugeSample]) -> impl IntoView + use<> {
+    let items = alerts(samples).into_iter().rev().take(MAX_ALERTS).map(|alert| {
         let at = alert.at.0;
         let seek = move |_| {
             player.pause();
@@ -70,15 +70,15 @@ fn alert_items(player: Player, readings: &[GaugeSample]) -> impl IntoView + use<
 }
 
 /// A bar for each second, and the threshold as a line.
-fn sparkline(readings: &[GaugeSample], at: usize) -> impl IntoView + use<> {
-    let (gauge, count) = (&GAUGES[at], readings.len());
-    let max = readings.iter().map(|it| it.values[at]).max().unwrap_or(0);
+fn sparkline(samples: &[GaugeSample], gauge_index: usize) -> impl IntoView + use<> {
+    let (gauge, count) = (&GAUGES[gauge_index], samples.len());
+    let max = samples.iter().map(|sample| sample.values[gauge_index]).max().unwrap_or(0);
     let height =
         |value: i64| (value as f64 * 100.0 / max.max(gauge.threshold).max(1) as f64) as u64;
     let mut bars = [String::new(), String::new()];
-    for (second, it) in readings.iter().enumerate() {
-        bars[usize::from(it.is_alerting(at))] +=
-            &format!("M{second} 100v-{}h.9V100z", height(it.values[at]));
+    for (second, sample) in samples.iter().enumerate() {
+        bars[usize::from(sample.is_alerting(gauge_index))] +=
+            &format!("M{second} 100v-{}h.9V100z", height(sample.values[gauge_index]));
     }
     let [normal, alert] = bars;
     view! {

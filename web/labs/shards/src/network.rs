@@ -19,19 +19,19 @@ const MIN_WIDTH: f64 = 240.0;
 
 #[component]
 pub(crate) fn NetworkDiagram(player: Player, cluster: usize) -> impl IntoView {
-    let node = NodeRef::<html::Div>::new();
-    let size = use_element_size(node);
+    let container = NodeRef::<html::Div>::new();
+    let size = use_element_size(container);
     let frame = Memo::new(move |_| Rect {
         width: size.get().0.clamp(MIN_WIDTH, MAX_FRAME.width),
         ..MAX_FRAME
     });
     let layout = ClusterLayout::watch(player, cluster, frame, true);
     view! {
-        <div class="wires-place" node_ref=node><svg class="wires" width=move || format_px(frame.get().width) height=format_px(MAX_FRAME.height) role="group" aria-label="Machines and messages in flight" data-role="wires">
+        <div class="wires-place" node_ref=container><svg class="wires" width=move || format_px(frame.get().width) height=format_px(MAX_FRAME.height) role="group" aria-label="Machines and messages in flight" data-role="wires">
             <PartitionLines player=player layout=layout />
             <InnerNodes player=player layout=layout thumbnail=false />
             <MessageMarks without_canvas=true player=player layout=layout thumbnail=false />
-            <For each=move || layout.with(|layout| layout.storage.clone()) key=|id| *id let:id>
+            <For each=move || layout.with(|layout| layout.storage_ids.clone()) key=|id| *id let:id>
                 <Machine player layout id />
             </For>
         </svg></div>
@@ -40,8 +40,8 @@ pub(crate) fn NetworkDiagram(player: Player, cluster: usize) -> impl IntoView {
 
 #[component]
 fn Machine(player: Player, layout: Memo<ClusterLayout>, id: u32) -> impl IntoView {
-    let details = player.watch_snapshot(move |scene| {
-        let node = scene.nodes.iter().find(|node| node.id.0 == id)?;
+    let details = player.watch_snapshot(move |snapshot| {
+        let node = snapshot.nodes.iter().find(|node| node.id.0 == id)?;
         Some((node.name.clone(), node.power == PowerState::Up, display::describe_node(node)))
     });
     let name = move || {
@@ -49,15 +49,18 @@ fn Machine(player: Player, layout: Memo<ClusterLayout>, id: u32) -> impl IntoVie
     };
     let is_up = move || details.with(|details| details.as_ref().is_none_or(|(_, is_up, _)| *is_up));
     let label = move || {
-        details.with(|details| details.as_ref().map_or_else(String::new, |(.., label)| label.clone()))
+        details
+            .with(|details| details.as_ref().map_or_else(String::new, |(.., label)| label.clone()))
     };
-    let at = Memo::new(move |_| layout.with(|layout| layout.marks.get(&id).copied().unwrap_or_default()));
-    let chosen = move || player.is_selected(&SelectedItem::Node(name()));
-    let click = move |event: MouseEvent| {
+    let center_and_radius = Memo::new(move |_| {
+        layout.with(|layout| layout.marks.get(&id).copied().unwrap_or_default())
+    });
+    let is_selected = move || player.is_selected(&SelectedItem::Node(name()));
+    let on_click = move |event: MouseEvent| {
         event.stop_propagation();
         player.select(SelectedItem::Node(name()), event.shift_key());
     };
-    let key = move |event: KeyboardEvent| {
+    let on_keydown = move |event: KeyboardEvent| {
         if matches!(event.key().as_str(), "Enter" | " ") {
             event.prevent_default();
             event.stop_propagation();
@@ -69,19 +72,19 @@ fn Machine(player: Player, layout: Memo<ClusterLayout>, id: u32) -> impl IntoVie
         <g
             class="node"
             class:fault=move || !is_up()
-            class:chosen=chosen
+            class:chosen=is_selected
             data-wire=name
             role="button"
             tabindex="0"
             aria-label=label
-            style:transform=move || format!("translate({}px,{}px)", format_px(at.get().0.x), format_px(at.get().0.y))
+            style:transform=move || format!("translate({}px,{}px)", format_px(center_and_radius.get().0.x), format_px(center_and_radius.get().0.y))
             style=("--hue", hue)
-            on:click=click
-            on:keydown=key
+            on:click=on_click
+            on:keydown=on_keydown
         >
             <title>{label}</title>
-            <circle class="node-halo" r=move || format_px(at.get().1 + 6.0)></circle>
-            <circle class="node-disk" r=move || format_px(at.get().1)></circle>
+            <circle class="node-halo" r=move || format_px(center_and_radius.get().1 + 6.0)></circle>
+            <circle class="node-disk" r=move || format_px(center_and_radius.get().1)></circle>
             <text class="node-name" text-anchor="middle" dy="0.36em">
                 {move || display::short_name(&name()).to_owned()}
             </text>

@@ -10,7 +10,7 @@ use shardlab_ui::widgets::button::Button;
 use wasm_bindgen::JsCast;
 use web_sys::{Element, KeyboardEvent, PointerEvent};
 
-const MAX_LISTED: usize = 8;
+const MAX_LISTED_OPERATIONS: usize = 8;
 
 #[derive(Clone, Copy)]
 pub struct HeatSelection {
@@ -40,15 +40,17 @@ impl HeatSelection {
         }
     }
 
-    /// Moves the cursor, keeping the anchor if `extend`. `cell` maps (axis, cursor, axis length) to
+    /// Moves the cursor, keeping the anchor if `extend`. `new_coordinate` maps (axis, cursor, axis length) to
     /// the new coordinate.
-    fn select(self, extend: bool, cell: &dyn Fn(usize, usize, usize) -> usize) {
+    fn select(self, extend: bool, new_coordinate: &dyn Fn(usize, usize, usize) -> usize) {
         // Pause, or the map would change during selection.
         self.player.pause();
         let Some(map) = self.map.get_untracked() else { return };
-        let ([anchor, last], size) = (self.corners.get_value(), [map.columns(), map.rows.len()]);
-        let next = [0, 1].map(|axis| cell(axis, last[axis], size[axis]).min(size[axis] - 1));
-        let anchor = if extend { [0, 1].map(|axis| anchor[axis].min(size[axis] - 1)) } else { next };
+        let ([anchor, cursor], size) = (self.corners.get_value(), [map.columns(), map.rows.len()]);
+        let next =
+            [0, 1].map(|axis| new_coordinate(axis, cursor[axis], size[axis]).min(size[axis] - 1));
+        let anchor =
+            if extend { [0, 1].map(|axis| anchor[axis].min(size[axis] - 1)) } else { next };
         self.corners.set_value([anchor, next]);
         let area = map.area(anchor, next);
         if self.area.get_untracked() != area {
@@ -68,9 +70,9 @@ impl HeatSelection {
 
     fn on_key(self, event: &KeyboardEvent) {
         let has_selection = self.area.with_untracked(Option::is_some);
-        let move_by = |by: [isize; 2]| {
-            let step = |axis: usize, at: usize, _| {
-                at.saturating_add_signed(by[axis] * isize::from(has_selection))
+        let move_by = |delta: [isize; 2]| {
+            let step = |axis: usize, coordinate: usize, _| {
+                coordinate.saturating_add_signed(delta[axis] * isize::from(has_selection))
             };
             self.select(event.shift_key() && has_selection, &step);
         };
@@ -132,7 +134,8 @@ pub(crate) fn SelectionDetails(selection: HeatSelection) -> impl IntoView {
     let operations = Memo::new(move |_| {
         let Some(area) = area.get() else { return view_model::Operations::default() };
         player.throttled_revision.track();
-        player.read(|session| view_model::operations(session, cluster, &area, MAX_LISTED))
+        player
+            .read(|session| view_model::operations(session, cluster, &area, MAX_LISTED_OPERATIONS))
     });
     let status = move || match (area.get(), zoom.get()) {
         (Some(area), _) => selection_summary(&area, operations.read().count),
@@ -153,10 +156,10 @@ pub(crate) fn SelectionDetails(selection: HeatSelection) -> impl IntoView {
 }
 
 fn area_label(area: &HeatArea) -> String {
-    let part = match &area.range {
-        RowRange::Shards(one) if one.len() == 1 => format!("s{}", one.start),
-        RowRange::Shards(some) => format!("s{} to s{}", some.start, some.end - 1),
-        RowRange::Keys(first, next) => {
+    let range_label = match &area.range {
+        RowRange::Shards(shards) if shards.len() == 1 => format!("s{}", shards.start),
+        RowRange::Shards(shards) => format!("s{} to s{}", shards.start, shards.end - 1),
+        RowRange::Keys { start: first, end: next } => {
             let first = if first.is_empty() { String::new() } else { format!(" from {first}") };
             format!(
                 "Keys{first}{}",
@@ -164,11 +167,15 @@ fn area_label(area: &HeatArea) -> String {
             )
         }
     };
-    format!("{part}, {} to {}", unit::time(area.from.0 as f64), unit::time(area.until.0 as f64))
+    format!(
+        "{range_label}, {} to {}",
+        unit::time(area.from.0 as f64),
+        unit::time(area.until.0 as f64)
+    )
 }
 
 fn selection_summary(area: &HeatArea, count: usize) -> String {
-    let many = match count {
+    let count_label = match count {
         0 => "no operations in flight".to_owned(),
         1 => "1 operation in flight".to_owned(),
         _ => {
@@ -178,5 +185,5 @@ fn selection_summary(area: &HeatArea, count: usize) -> String {
             )
         }
     };
-    format!("{}: {many}.", area_label(area))
+    format!("{}: {count_label}.", area_label(area))
 }

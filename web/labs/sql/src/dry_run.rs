@@ -15,14 +15,14 @@ use shardlab_worker::Worker;
 use shardlab_worker::dry_run::{DryRunJob, DryRunResponse, Outcome, Statement};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct SlowStatement {
+pub struct SqlSubmission {
     pub client: String,
     pub text: String,
     /// The number of statements in `text`.
-    pub statements: usize,
+    pub statement_count: usize,
 }
 
-const NOT_RUN: &str = "This statement is slow, and the dry run could not be started.";
+const DRY_RUN_UNAVAILABLE: &str = "This statement is slow, and the dry run could not be started.";
 const BLOCKS_PAGE: &str = "Running it here will block the page";
 
 fn describe(response: DryRunResponse) -> Option<String> {
@@ -30,7 +30,7 @@ fn describe(response: DryRunResponse) -> Option<String> {
     let cost = format!("{time} and {} rows", unit::count(response.rows as f64));
     let truncate = |text: String| unit::truncate(text, 200.0);
     Some(match response.outcome? {
-        Outcome::NotRun => format!("{NOT_RUN} {BLOCKS_PAGE}."),
+        Outcome::NotRun => format!("{DRY_RUN_UNAVAILABLE} {BLOCKS_PAGE}."),
         Outcome::Succeeded(summary) => format!(
             "Dry run succeeded after {cost}: {}. {BLOCKS_PAGE} for several times as long.",
             truncate(summary)
@@ -38,26 +38,32 @@ fn describe(response: DryRunResponse) -> Option<String> {
         Outcome::Failed(error) => {
             format!("Dry run failed after {cost}: {}.", truncate(error))
         }
-        Outcome::Scenario { summary, held, total } => {
+        Outcome::Scenario { summary, passed, total } => {
             let summary = summary.map(|text| format!("{}. ", truncate(text))).unwrap_or_default();
-            let held = match total {
+            let expectation_note = match total {
                 0 => String::new(),
-                _ => format!("; {held} of {total} expectations passed"),
+                _ => format!("; {passed} of {total} expectations passed"),
             };
             format!(
-                "{summary}A dry run of the whole scenario took {cost}{held}. {BLOCKS_PAGE} for \
+                "{summary}A dry run of the whole scenario took {cost}{expectation_note}. {BLOCKS_PAGE} for \
                  about as long."
             )
         }
     })
 }
 
-fn job(session: &Session, slow: Option<&SlowStatement>) -> DryRunJob {
+fn job(session: &Session, statement: Option<&SqlSubmission>) -> DryRunJob {
     DryRunJob {
         scenario: session.text().to_owned(),
-        at_micros: session.halted().filter(|_| slow.is_none()).unwrap_or(session.seek_target()).0,
-        statement: slow
-            .map(|slow| Statement { client: slow.client.clone(), sql: slow.text.clone() }),
+        at_micros: session
+            .halted()
+            .filter(|_| statement.is_none())
+            .unwrap_or(session.seek_target())
+            .0,
+        statement: statement.map(|statement| Statement {
+            client: statement.client.clone(),
+            sql: statement.text.clone(),
+        }),
     }
 }
 
@@ -78,29 +84,29 @@ fn progress(response: Option<&DryRunResponse>) -> impl IntoView + use<> {
 /// `on_decision` receives whether the user wants to run it on the main thread.
 pub fn panel(
     player: Player,
-    slow: Option<&SlowStatement>,
-    decide: Callback<bool>,
+    statement: Option<&SqlSubmission>,
+    on_decision: Callback<bool>,
 ) -> impl IntoView + use<> {
     let worker = Worker::default();
     let latest = RwSignal::new(None);
-    worker.start(player.read(|session| job(session, slow)), move |response| {
+    worker.start(player.read(|session| job(session, statement)), move |response| {
         if response.outcome.is_some() {
             worker.stop();
         }
         latest.set(Some(response));
     });
-    let ended = Memo::new(move |_| {
+    let final_message = Memo::new(move |_| {
         if worker.is_running() {
             None
         } else if worker.error().is_some() {
-            Some(format!("{NOT_RUN} {BLOCKS_PAGE}."))
+            Some(format!("{DRY_RUN_UNAVAILABLE} {BLOCKS_PAGE}."))
         } else {
             let cancelled = || format!("Cancelled. {BLOCKS_PAGE} until it finishes.");
             Some(latest.get().and_then(describe).unwrap_or_else(cancelled))
         }
     });
-    let halt = player.halted.get_untracked().filter(|_| slow.is_none());
-    let (running_text, confirm_label) = match halt {
+    let halted_at = player.halted.get_untracked().filter(|_| statement.is_none());
+    let (running_text, confirm_label) = match halted_at {
         Some(_) => (
             "A dry run of the scenario is in progress. Running it here will block the page until \
              it finishes.",
@@ -111,20 +117,20 @@ pub fn panel(
             "Add to scenario",
         ),
     };
-    let cancel = move |_| match halt {
+    let cancel = move |_| match halted_at {
         Some(_) => worker.stop(),
-        None => decide.run(false),
+        None => on_decision.run(false),
     };
-    let can_undo = halt.is_some() && player.read(Session::can_undo);
+    let can_undo = halted_at.is_some() && player.read(Session::can_undo);
     view! {
         <div class="sql-long" data-role="sql-long">
-            <p role="status">{move || ended.get().unwrap_or_else(|| running_text.to_owned())}</p>
+            <p role="status">{move || final_message.get().unwrap_or_else(|| running_text.to_owned())}</p>
             {move || worker.is_running().then(|| progress(latest.read().as_ref()))}
             <div class="button-row">
-                <button type="button" class="button small" title=halt.is_none().then_some("Cancel (Escape)") data-role="sql-cancel"
-                    aria-disabled=move || (halt.is_some() && ended.with(Option::is_some)).then_some("true") on:click=cancel>"Cancel"</button>
-                {can_undo.then(|| view! { <button type="button" class="button small" data-role="sql-undo" on:click=move |_| decide.run(false)>"Undo the last edit"</button> })}
-                <button type="button" class="button small" data-role="sql-anyway" on:click=move |_| decide.run(true)>{confirm_label}</button>
+                <button type="button" class="button small" title=halted_at.is_none().then_some("Cancel (Escape)") data-role="sql-cancel"
+                    aria-disabled=move || (halted_at.is_some() && final_message.with(Option::is_some)).then_some("true") on:click=cancel>"Cancel"</button>
+                {can_undo.then(|| view! { <button type="button" class="button small" data-role="sql-undo" on:click=move |_| on_decision.run(false)>"Undo the last edit"</button> })}
+                <button type="button" class="button small" data-role="sql-anyway" on:click=move |_| on_decision.run(true)>{confirm_label}</button>
             </div>
         </div>
     }

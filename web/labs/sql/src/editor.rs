@@ -6,13 +6,13 @@ use leptos::html;
 use leptos::prelude::*;
 use shardlab_lab_sql::command;
 use shardlab_lab_sql::command::ImportWarning;
-use shardlab_lab_sql::fact::SqlClusterView;
+use shardlab_lab_sql::inspect::SqlClusterView;
 use shardlab_lab_sql::view_model;
 use shardlab_ui::player::session::{Edit, Session, Time};
 use shardlab_ui::player::{EXECUTION_BUDGET, Player};
 use web_sys::{HtmlTextAreaElement, KeyboardEvent, SubmitEvent};
 
-use super::dry_run::{self, SlowStatement};
+use super::dry_run::{self, SqlSubmission};
 
 /// The interactive clients, each with its own SQL session.
 pub const CLIENTS: [&str; 3] = ["you", "second", "third"];
@@ -22,13 +22,15 @@ const EXTENSION_MICROS: u64 = 10_000_000;
 
 /// Dry-runs the SQL on a copy of the shards to see whether it would block the page. Schema imports
 /// are all-or-nothing, so a failure in one is returned as an error.
-fn is_slow(player: Player, submission: &SlowStatement) -> Result<bool, String> {
+fn is_slow(player: Player, submission: &SqlSubmission) -> Result<bool, String> {
     EXECUTION_BUDGET.begin();
-    let refused = player
-        .read(|session| view_model::dry_run(session, &submission.client, &submission.text, &EXECUTION_BUDGET));
+    let error = player.read(|session| {
+        view_model::dry_run(session, &submission.client, &submission.text, &EXECUTION_BUDGET)
+    });
     let is_slow = EXECUTION_BUDGET.end();
-    match refused.filter(|_| !is_slow && submission.statements > 1 && command::may_be_schema_dump(&submission.text))
-    {
+    match error.filter(|_| {
+        !is_slow && submission.statement_count > 1 && command::may_be_schema_dump(&submission.text)
+    }) {
         Some(error) => Err(format!(
             "{error}\nNo statements were run. To start without tables, open the scenario “Your \
              own schema”."
@@ -59,12 +61,12 @@ fn utf16_len(text: &str) -> u32 {
 fn split_at_caret(textarea: &HtmlTextAreaElement) -> (String, String) {
     let (mut text, mut remaining) =
         (textarea.value(), textarea.selection_start().ok().flatten().unwrap_or(0) as usize);
-    let mut at = 0;
+    let mut byte_offset = 0;
     for ch in text.chars() {
-        let Some(less) = remaining.checked_sub(ch.len_utf16()) else { break };
-        (remaining, at) = (less, at + ch.len_utf8());
+        let Some(next_remaining) = remaining.checked_sub(ch.len_utf16()) else { break };
+        (remaining, byte_offset) = (next_remaining, byte_offset + ch.len_utf8());
     }
-    let after = text.split_off(at);
+    let after = text.split_off(byte_offset);
     (text, after)
 }
 
@@ -85,8 +87,8 @@ pub(crate) fn QueryForm(
     let warnings = RwSignal::new(Vec::<String>::new());
     let completions = RwSignal::new(Vec::<String>::new());
     let client = RwSignal::new(CLIENTS[0].to_owned());
-    let pending = RwSignal::new(None::<SlowStatement>);
-    let add = move |SlowStatement { client, text, statements }: SlowStatement| {
+    let pending = RwSignal::new(None::<SqlSubmission>);
+    let execute = move |SqlSubmission { client, text, statement_count }: SqlSubmission| {
         // The new statement has had its dry run. If the rest of the scenario has already been
         // simulated, there is no need to halt and ask for confirmation.
         let is_complete = player.read(Session::is_complete);
@@ -94,7 +96,7 @@ pub(crate) fn QueryForm(
         if is_complete {
             player.force_continue();
         }
-        if statements == 1 {
+        if statement_count == 1 {
             player.run_until_event("statement completed", move |session, event| {
                 view_model::completes_statement(session, event.seq, &client)
             });
@@ -102,13 +104,13 @@ pub(crate) fn QueryForm(
             player.play();
         }
     };
-    let decide = move |confirmed: bool| {
-        let it = pending.get_untracked();
+    let on_decision = move |confirmed: bool| {
+        let submission = pending.get_untracked();
         pending.set(None);
         let _ = textarea.get_untracked().map(|textarea| textarea.focus());
-        it.filter(|_| confirmed).map(add);
+        submission.filter(|_| confirmed).map(execute);
     };
-    let send = move |textarea: HtmlTextAreaElement| {
+    let validate_and_run = move |textarea: HtmlTextAreaElement| {
         let (mut text, client) = (textarea.value(), client.get_untracked());
         pending.set(None);
         warnings.set(Vec::new());
@@ -120,14 +122,14 @@ pub(crate) fn QueryForm(
             text = imported.sql;
         }
         match command::validate(&text) {
-            Ok(statements) => {
+            Ok(statement_count) => {
                 error.set(None);
                 // The result appears below the editor.
                 textarea.scroll_into_view();
-                let it = SlowStatement { client, text, statements };
-                match is_slow(player, &it) {
-                    Ok(false) => add(it),
-                    Ok(true) => pending.set(Some(it)),
+                let submission = SqlSubmission { client, text, statement_count };
+                match is_slow(player, &submission) {
+                    Ok(false) => execute(submission),
+                    Ok(true) => pending.set(Some(submission)),
                     Err(message) => {
                         warnings.set(Vec::new());
                         error.set(Some(message));
@@ -136,22 +138,24 @@ pub(crate) fn QueryForm(
             }
             Err((message, range)) => {
                 error.set(Some(message));
-                let [from, to] = range.map(|at| utf16_len(text.get(..at).unwrap_or(&text)));
+                let [from, to] =
+                    range.map(|byte_offset| utf16_len(text.get(..byte_offset).unwrap_or(&text)));
                 let _ = (textarea.focus(), textarea.set_selection_range(from, to));
             }
         }
     };
     let run = move || {
         if let Some(textarea) = textarea.get_untracked() {
-            send(textarea);
+            validate_and_run(textarea);
         }
     };
     let suggest = move |_| {
         let Some(textarea) = textarea.get_untracked() else { return };
         let before = split_at_caret(&textarea).0;
         cluster_view.with(|cluster_view| {
-            completions
-                .set(command::completions(&before, cluster_view.as_ref().map_or(&[], |it| &it.tables)).1);
+            completions.set(
+                command::completions(&before, cluster_view.as_ref().map_or(&[], |it| &it.tables)).1,
+            );
         });
     };
     let complete = move |word: &str| {
@@ -163,17 +167,19 @@ pub(crate) fn QueryForm(
         let _ = field.set_selection_range(utf16_len(&text), utf16_len(&text));
         completions.set(Vec::new());
     };
-    let example = Memo::new(move |_| cluster_view.with(|cluster_view| cluster_view.as_ref().and_then(example)));
+    let example = Memo::new(move |_| {
+        cluster_view.with(|cluster_view| cluster_view.as_ref().and_then(example))
+    });
     let submit = move |event: SubmitEvent| {
         event.prevent_default();
         run();
     };
-    let key = move |event: KeyboardEvent| {
+    let on_keydown = move |event: KeyboardEvent| {
         if event.key() == "Enter" && (event.ctrl_key() || event.meta_key()) {
             event.prevent_default();
             run();
         } else if event.key() == "Escape" && pending.get_untracked().is_some() {
-            decide(false);
+            on_decision(false);
         } else if let Some(first) = completions.get_untracked().first() {
             match &*event.key() {
                 "Tab" if !event.shift_key() => {
@@ -208,14 +214,14 @@ pub(crate) fn QueryForm(
             <label>
                 <span class="hidden-words">"SQL"</span>
                 <textarea class="field" rows="2" spellcheck="false" autocapitalize="off" data-role="sql-text" node_ref=textarea
-                    placeholder="select count(*) from orders" on:keydown=key on:input=suggest></textarea>
+                    placeholder="select count(*) from orders" on:keydown=on_keydown on:input=suggest></textarea>
             </label>
             <select class="field" aria-label="Session" data-role="sql-session" on:change=move |event| client.set(event_target_value(&event))>
                 {CLIENTS.iter().map(|it| view! { <option value=*it>{format!("Session: {it}")}</option> }).collect_view()}
             </select>
             <button type="submit" class="button small main" title="Run (Ctrl+Enter)" data-role="sql-run">"Run"</button>
             <p class="quiet" data-role="sql-example" aria-live="polite">{hint}</p>
-            {move || pending.get().map(|it| untrack(|| dry_run::panel(player, Some(&it), Callback::new(decide))))}
+            {move || pending.get().map(|submission| untrack(|| dry_run::panel(player, Some(&submission), Callback::new(on_decision))))}
             <div role="alert">{move || error.get().map(|error| view! { <pre class="sql-wrong">{error}</pre> })}</div>
             <div role="status">{move || {
                 let warnings = warnings.get();

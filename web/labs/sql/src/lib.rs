@@ -9,7 +9,7 @@ pub mod statements;
 pub mod tables;
 
 use leptos::prelude::*;
-use shardlab_lab_sql::fact::SqlClusterView;
+use shardlab_lab_sql::inspect::SqlClusterView;
 use shardlab_lab_sql::{Process, view_model};
 use shardlab_layout::unit;
 use shardlab_ui::lab::LabUi;
@@ -19,7 +19,9 @@ use wasm_bindgen::JsCast;
 
 pub const UI: LabUi = LabUi {
     clusters: Session::clusters_of::<Process>,
-    sheet: Some(|player, cluster, is_thumbnail| view! { <ClusterPanel player cluster is_thumbnail /> }.into_any()),
+    sheet: Some(|player, cluster, is_thumbnail| {
+        view! { <ClusterPanel player cluster is_thumbnail /> }.into_any()
+    }),
     halted_view: Some(|player| view! { <Halted player /> }.into_any()),
     time_series: &["query-time", "bytes-moved"],
     run_until_suggestions: &["statement-completed", "statement-timed-out"],
@@ -47,7 +49,7 @@ fn ClusterPanel(player: Player, cluster: usize, is_thumbnail: bool) -> impl Into
 /// Shown while the run is suspended before a slow statement, which a worker runs instead.
 #[component]
 fn Halted(player: Player) -> impl IntoView {
-    let decide = move |confirmed: bool| {
+    let on_decision = move |confirmed: bool| {
         // The button is about to be removed; keep keyboard focus nearby.
         let stage = document().get_element_by_id("stage");
         let _ = stage.map(|it| it.unchecked_into::<web_sys::HtmlElement>().focus());
@@ -60,7 +62,7 @@ fn Halted(player: Player) -> impl IntoView {
     };
     let panel = move || {
         player.text.track();
-        untrack(|| dry_run::panel(player, None, Callback::new(decide)))
+        untrack(|| dry_run::panel(player, None, Callback::new(on_decision)))
     };
     let label = move || {
         let at = unit::timestamp(player.halted.get()?.0);
@@ -74,7 +76,11 @@ fn Halted(player: Player) -> impl IntoView {
     }
 }
 
-fn overview(player: Player, cluster: usize, cluster_view: &SqlClusterView) -> impl IntoView + use<> {
+fn overview(
+    player: Player,
+    cluster: usize,
+    cluster_view: &SqlClusterView,
+) -> impl IntoView + use<> {
     let count = match cluster_view.shards.len() / cluster_view.replicas.max(1) as usize {
         1 => "1 shard".to_owned(),
         n => format!("{n} shards"),
@@ -83,7 +89,11 @@ fn overview(player: Player, cluster: usize, cluster_view: &SqlClusterView) -> im
         1 => count,
         n => format!("{count}, each on {n} nodes"),
     };
-    let title = if cluster_view.name.is_empty() { count } else { format!("{}: {count}", cluster_view.name) };
+    let title = if cluster_view.name.is_empty() {
+        count
+    } else {
+        format!("{}: {count}", cluster_view.name)
+    };
     view! {
         <h3>{title}</h3>
         {tables::nodes(player, cluster_view)}

@@ -36,7 +36,7 @@ pub(crate) fn Plans(player: Player, statement: Memo<Option<StatementView>>) -> i
     let other = player.watch(move |session| view_model::statement(session, baseline_seq()?));
     let costs = player
         .watch(move |session| view_model::compare_costs(session, baseline_seq()?, seq.get()?));
-    let choose = move |event| {
+    let on_change = move |event| {
         choice.set(event_target_value(&event).parse().ok());
         chosen_for.set(seq.get_untracked());
     };
@@ -50,7 +50,7 @@ pub(crate) fn Plans(player: Player, statement: Memo<Option<StatementView>>) -> i
             <PlanTable player title=Signal::derive(move || format!("Plan of {}", name())) statement=other other=statement />
         </Show>
         <Show when=move || !baselines.read().is_empty()>
-            <select class="field" aria-label="Compare with" data-role="sql-beside" on:change=choose>
+            <select class="field" aria-label="Compare with" data-role="sql-beside" on:change=on_change>
                 <option value="" prop:selected=move || baseline_seq().is_none()>"Compare with…"</option>
                 <For each=move || baselines.get() key=Baseline::clone let:option>
                     <option value=option.seq prop:selected=move || baseline_seq() == Some(option.seq)>
@@ -117,7 +117,7 @@ fn plan_rows(
         } else {
             Either::Right(text)
         };
-        let force = line.rejected.filter(|_| statement.is_repeatable).map(|strategy| {
+        let force_button = line.rejected.filter(|_| statement.is_rerunnable).map(|strategy| {
             let text = format!("set join_strategy = {strategy};\n{}", statement.text);
             let force = move |event: MouseEvent| {
                 // Move focus first, because this button is removed with its plan.
@@ -133,43 +133,47 @@ fn plan_rows(
             };
             view! { " " <button type="button" class="link" data-role="sql-force" on:click=force>{format!("Force the cheapest {strategy}")}</button> }
         });
-        let (mut metrics, mut flow) = (<[String; 4]>::default(), 0);
+        let (mut metrics, mut transfer_percent) = (<[String; 4]>::default(), 0);
         let text = match line.cost {
-            Some(it) => {
-                let rows = line.shard_costs.iter().map(|part| part.rows).sum();
+            Some(cost) => {
+                let rows = line.shard_costs.iter().map(|shard| shard.rows).sum();
                 metrics = [
                     unit::with_commas(line.estimated_rows),
                     unit::with_commas(rows),
-                    unit::bytes(it.bytes as f64),
-                    unit::time(it.latency.0 as f64),
+                    unit::bytes(cost.bytes as f64),
+                    unit::time(cost.latency.0 as f64),
                 ];
-                flow = it.bytes * 100 / max_bytes.max(1);
+                transfer_percent = cost.bytes * 100 / max_bytes.max(1);
                 Either::Left(
                     view! { <details><summary>{text}</summary><ul>{line.shard_costs.iter().map(shard_stats).collect_view()}</ul></details> },
                 )
             }
             None => Either::Right(text),
         };
-        let (depth, flow) = (line.depth.min(12).to_string(), format!("{flow}%"));
-        view! { <tr class=line.rejected.map(|_| "other")><th scope="row" style=("--depth", depth) style=("--flow", flow)>{text}{force}</th>{cells(&metrics)}</tr> }
+        let (depth, transfer_percent) =
+            (line.depth.min(12).to_string(), format!("{transfer_percent}%"));
+        view! { <tr class=line.rejected.map(|_| "other")><th scope="row" style=("--depth", depth) style=("--flow", transfer_percent)>{text}{force_button}</th>{cells(&metrics)}</tr> }
     };
     statement.plan.iter().map(line).collect_view()
 }
 
-fn shard_stats(it: &CostEntry) -> impl IntoView + use<> {
-    let (read, returned, elapsed) =
-        (unit::rows(it.rows_scanned), unit::with_commas(it.rows), unit::time(it.latency.0 as f64));
-    view! { <li>{format!("n{} scanned {read} and returned {returned} in {elapsed}", it.index + 1)}</li> }
+fn shard_stats(cost: &CostEntry) -> impl IntoView + use<> {
+    let (scanned, returned, elapsed) = (
+        unit::rows(cost.rows_scanned),
+        unit::with_commas(cost.rows),
+        unit::time(cost.latency.0 as f64),
+    );
+    view! { <li>{format!("n{} scanned {scanned} and returned {returned} in {elapsed}", cost.index + 1)}</li> }
 }
 
 /// Query costs before and after. Changes of more than 10% are highlighted.
 #[component]
 pub(crate) fn CostTable(title: Signal<String>, rows: Signal<Vec<CostComparison>>) -> impl IntoView {
     let row = |costs: &CostComparison| {
-        let cell = |at: usize| {
-            let (old, new) = (costs.before[at], costs.after[at]);
-            let shown =
-                |it: u64| [unit::count, unit::count, unit::bytes, unit::time][at](it as f64);
+        let cell = |column: usize| {
+            let (old, new) = (costs.before[column], costs.after[column]);
+            let format_cost =
+                |it: u64| [unit::count, unit::count, unit::bytes, unit::time][column](it as f64);
             let class = if new * 11 < old * 10 {
                 "good"
             } else if old * 11 < new * 10 {
@@ -177,7 +181,7 @@ pub(crate) fn CostTable(title: Signal<String>, rows: Signal<Vec<CostComparison>>
             } else {
                 ""
             };
-            view! { <td>{shown(old)}" → "<b class=class>{shown(new)}</b></td> }
+            view! { <td>{format_cost(old)}" → "<b class=class>{format_cost(new)}</b></td> }
         };
         view! { <tr><th scope="row"><code>{costs.text.clone()}</code></th>{(0..4).map(cell).collect_view()}</tr> }
     };

@@ -16,16 +16,16 @@ const MAX_HEIGHT_PX: usize = 8_000_000;
 #[component]
 pub(crate) fn ResultTable(player: Player, statement: Memo<Option<StatementView>>) -> impl IntoView {
     let seq = Memo::new(move |_| statement.read().as_ref().map(|it| it.event.0));
-    let count = move || statement.read().as_ref().map_or(0, |it| it.rows);
+    let row_count = move || statement.read().as_ref().map_or(0, |it| it.rows);
     let columns =
         move || statement.read().as_ref().map(|it| it.columns.clone()).unwrap_or_default();
     let viewport = NodeRef::<html::Div>::new();
     let scroll_fraction = RwSignal::new(0.0);
-    let first = Memo::new(move |_| {
-        f64::round(scroll_fraction.get() * count().saturating_sub(VISIBLE_ROWS) as f64) as usize
+    let first_row = Memo::new(move |_| {
+        f64::round(scroll_fraction.get() * row_count().saturating_sub(VISIBLE_ROWS) as f64) as usize
     });
     let visible_rows = player.watch(move |session| {
-        let window = first.get()..first.get() + VISIBLE_ROWS;
+        let window = first_row.get()..first_row.get() + VISIBLE_ROWS;
         seq.get().map(|seq| view_model::result_rows(session, seq, window)).unwrap_or_default()
     });
     // Each statement starts at its first row.
@@ -38,7 +38,7 @@ pub(crate) fn ResultTable(player: Player, statement: Memo<Option<StatementView>>
             scroll_fraction.set(0.0);
         }
     });
-    let scroll = move |_| {
+    let on_scroll = move |_| {
         let Some(viewport) = viewport.get_untracked() else { return };
         let range = (viewport.scroll_height() - viewport.client_height() - 1).max(1);
         scroll_fraction.set((f64::from(viewport.scroll_top()) / f64::from(range)).min(1.0));
@@ -58,7 +58,7 @@ pub(crate) fn ResultTable(player: Player, statement: Memo<Option<StatementView>>
     let header = |(name, is_number): (String, bool)| view! { <th scope="col" class:number=is_number>{name}</th> };
     let rows = move || {
         let columns = columns();
-        let rows = (first.get()..).zip(visible_rows.get()).map(|(index, cells)| {
+        let rows = (first_row.get()..).zip(visible_rows.get()).map(|(index, cells)| {
             let cells = cells.into_iter().zip(&columns);
             let cells = cells
                 .map(|(cell, (_, is_number))| view! { <td class:number=*is_number>{cell}</td> });
@@ -67,17 +67,17 @@ pub(crate) fn ResultTable(player: Player, statement: Memo<Option<StatementView>>
         rows.collect_view()
     };
     let position = move || {
-        let [total, from, to] = [count(), first.get() + 1, first.get() + VISIBLE_ROWS]
+        let [total, from, to] = [row_count(), first_row.get() + 1, first_row.get() + VISIBLE_ROWS]
             .map(|it| unit::with_commas(it as u64));
         let text = format!("Rows {from} to {to} of {total}");
-        (count() > VISIBLE_ROWS)
+        (row_count() > VISIBLE_ROWS)
             .then(|| view! { <p class="quiet" data-role="sql-place">{text}</p> })
     };
     view! {
         <div class="sql-answer" tabindex="0" role="region" aria-label="Query result" data-role="sql-answer"
-            node_ref=viewport on:scroll=scroll on:keydown=on_keydown>
-            <div style:height=move || format!("{}px", ((count() + 1) * ROW_HEIGHT_PX).min(MAX_HEIGHT_PX))>
-                <table aria-rowcount=move || count() + 1>
+            node_ref=viewport on:scroll=on_scroll on:keydown=on_keydown>
+            <div style:height=move || format!("{}px", ((row_count() + 1) * ROW_HEIGHT_PX).min(MAX_HEIGHT_PX))>
+                <table aria-rowcount=move || row_count() + 1>
                     <thead><tr aria-rowindex="1">{move || columns().into_iter().map(header).collect_view()}</tr></thead>
                     <tbody>{rows}</tbody>
                 </table>

@@ -25,22 +25,28 @@ pub(crate) fn Statements(
     textarea: Option<NodeRef<html::Textarea>>,
     is_thumbnail: bool,
 ) -> impl IntoView {
-    let all = player.watch(move |session| view_model::statements(session, cluster));
+    let statements = player.watch(move |session| view_model::statements(session, cluster));
     // The clicked statement and the newest one at that time: a newer statement cancels the selection.
     let clicked = RwSignal::new(None::<[u32; 2]>);
     let selected = Memo::new(move |_| {
-        let (clicked, all) = (clicked.get(), all.read());
-        let newest = all.last()?;
-        Some(all.iter().find(|it| clicked == Some([it.seq, newest.seq])).unwrap_or(newest).seq)
+        let (clicked, statements) = (clicked.get(), statements.read());
+        let newest = statements.last()?;
+        Some(
+            statements
+                .iter()
+                .find(|it| clicked == Some([it.seq, newest.seq]))
+                .unwrap_or(newest)
+                .seq,
+        )
     });
     let statement = player.watch(move |session| view_model::statement(session, selected.get()?));
     let list = move || {
-        let (all, selected) = (all.get(), selected.get());
-        let newest = all.last().map_or(0, |it| it.seq);
-        let listed = all.iter().rev().take(if player.playing.get() {
+        let (statements, selected) = (statements.get(), selected.get());
+        let newest = statements.last().map_or(0, |it| it.seq);
+        let listed = statements.iter().rev().take(if player.playing.get() {
             MAX_LISTED_WHILE_PLAYING
         } else {
-            all.len()
+            statements.len()
         });
         listed
             .map(|it| statement_item(clicked, newest, it, Some(it.seq) == selected))
@@ -71,30 +77,30 @@ fn SchemaChange(player: Player, cluster: usize) -> impl IntoView {
 
 fn status_class(outcome: CompletionStatus) -> &'static str {
     match outcome {
-        CompletionStatus::Answered => "good",
-        CompletionStatus::Refused | CompletionStatus::Partial => "waiting",
-        CompletionStatus::Unanswered => "fault",
+        CompletionStatus::Succeeded => "good",
+        CompletionStatus::Failed | CompletionStatus::Partial => "waiting",
+        CompletionStatus::TimedOut => "fault",
     }
 }
 
 fn statement_item(
-    chosen: RwSignal<Option<[u32; 2]>>,
+    clicked: RwSignal<Option<[u32; 2]>>,
     newest: u32,
     statement: &StatementSummary,
-    is_shown: bool,
+    is_selected: bool,
 ) -> impl IntoView + use<> {
-    let event = statement.seq;
-    let choose = move |_| chosen.set(Some([event, newest]));
+    let seq = statement.seq;
+    let on_click = move |_| clicked.set(Some([seq, newest]));
     let prefix = match statement.status {
-        CompletionStatus::Answered => "",
-        CompletionStatus::Refused => "error, ",
+        CompletionStatus::Succeeded => "",
+        CompletionStatus::Failed => "error, ",
         CompletionStatus::Partial => "partial, ",
-        CompletionStatus::Unanswered => "timed out, ",
+        CompletionStatus::TimedOut => "timed out, ",
     };
     let latency = format!("{prefix}{}", unit::time(statement.latency.0 as f64));
     view! {
         <li>
-            <button type="button" class="link" aria-pressed=is_shown.to_string() on:click=choose>
+            <button type="button" class="link" aria-pressed=is_selected.to_string() on:click=on_click>
                 <b>{statement.client.clone()}</b><code>{statement.text.clone()}</code><span class=status_class(statement.status)>{latency}</span>
             </button>
         </li>
@@ -116,7 +122,7 @@ fn StatementDetails(
                 <ResultTable player statement />
             </Show>
             {(!is_thumbnail).then_some(move || statement.read().as_ref().map(|it| actions(player, it, textarea)))}
-            {move || statement.read().as_ref().filter(|it| !it.shards.is_empty()).map(|it| lanes(&it.shards))}
+            {move || statement.read().as_ref().filter(|it| !it.shards.is_empty()).map(|it| latency_bars(&it.shards))}
             <Show when=move || !is_thumbnail && statement.read().as_ref().is_some_and(|it| !it.plan.is_empty())>
                 <Plans player statement />
             </Show>
@@ -125,10 +131,10 @@ fn StatementDetails(
 }
 
 fn status(statement: &StatementView) -> impl IntoView + use<> {
-    if statement.status == CompletionStatus::Refused {
+    if statement.status == CompletionStatus::Failed {
         return Either::Left(view! { <pre class="sql-wrong">{statement.message.clone()}</pre> });
     }
-    let preposition = if statement.status == CompletionStatus::Unanswered { "after" } else { "in" };
+    let preposition = if statement.status == CompletionStatus::TimedOut { "after" } else { "in" };
     let latency = unit::time(statement.latency.0 as f64);
     let straggler = straggler(&statement.shards).unwrap_or_default();
     let text = format!("{} {preposition} {latency}{straggler}", statement.message);
@@ -163,30 +169,32 @@ fn straggler(shards: &[ShardCostView]) -> Option<String> {
     let responding = shards.iter().filter(|shard| !shard.timed_out);
     let latency = |shard: &ShardCostView| shard.cost.map_or(0, |stats| stats.latency.0);
     let slowest = responding.clone().find(|shard| shard.is_slowest)?;
-    let next =
-        responding.filter(|shard| !shard.is_slowest).map(latency).max().filter(|next| *next > 0)?;
-    let time = unit::time(next as f64);
+    let runner_up_micros = responding
+        .filter(|shard| !shard.is_slowest)
+        .map(latency)
+        .max()
+        .filter(|runner_up_micros| *runner_up_micros > 0)?;
+    let time = unit::time(runner_up_micros as f64);
     let text = || format!("; {} was the slowest, the next took {time}", slowest.name);
-    (latency(slowest) >= 2 * next).then(text)
+    (latency(slowest) >= 2 * runner_up_micros).then(text)
 }
 
 fn work_summary(cost: &CostEntry) -> String {
-    let (rows, bytes) =
-        (unit::count(cost.rows as f64), unit::bytes(cost.bytes as f64));
+    let (rows, bytes) = (unit::count(cost.rows as f64), unit::bytes(cost.bytes as f64));
     format!("{} scanned, {rows} transferred ({bytes})", unit::rows(cost.rows_scanned))
 }
 
 /// A latency bar for each shard.
-fn lanes(shards: &[ShardCostView]) -> impl IntoView + use<> {
-    let longest = shards.iter().filter_map(|shard| shard.cost).map(|it| it.latency.0).max();
-    let longest = longest.unwrap_or(0).max(1);
+fn latency_bars(shards: &[ShardCostView]) -> impl IntoView + use<> {
+    let max_latency = shards.iter().filter_map(|shard| shard.cost).map(|it| it.latency.0).max();
+    let max_latency = max_latency.unwrap_or(0).max(1);
     let bar = |shard: &ShardCostView| {
         let Some(stats) = shard.cost else {
             return Either::Left(
                 view! { <li class="idle"><b>{shard.name.clone()}</b><span>"not queried"</span></li> },
             );
         };
-        let width = format!("{}%", (stats.latency.0 * 100 / longest).max(1));
+        let width = format!("{}%", (stats.latency.0 * 100 / max_latency).max(1));
         let time = unit::time(stats.latency.0 as f64);
         let (class, label) = match (shard.timed_out, shard.is_slowest) {
             (true, _) => ("fault", format!("timed out after {time}")),

@@ -3,7 +3,7 @@
 use leptos::either::Either;
 use leptos::prelude::*;
 use leptos::svg;
-use shardlab_lab_sql::fact::{SqlClusterView, SqlShardView, TableView};
+use shardlab_lab_sql::inspect::{SqlClusterView, SqlShardView, TableView};
 use shardlab_lab_sql::{command, view_model};
 use shardlab_layout::unit;
 use shardlab_ui::player::{Player, SelectedItem};
@@ -15,44 +15,49 @@ const MAX_BAR_HEIGHT: u64 = 16;
 const BAR_PITCH: usize = 44;
 
 pub fn nodes(player: Player, cluster_view: &SqlClusterView) -> impl IntoView + use<> {
-    let one = |name: &str, is_on: bool, activity: &str| {
-        let class = match (is_on, activity.is_empty()) {
+    let node_button = |name: &str, is_up: bool, activity: &str| {
+        let class = match (is_up, activity.is_empty()) {
             (false, _) => "fault",
             (true, true) => "rest",
             (true, false) => "good",
         };
         // The heading already shows the cluster name.
-        let short = short_name(name);
-        let label = match (is_on, activity.is_empty()) {
-            (false, _) => format!("{short} is down"),
-            (true, true) => short.to_owned(),
-            (true, false) => format!("{short} {activity}"),
+        let display_name = short_name(name);
+        let label = match (is_up, activity.is_empty()) {
+            (false, _) => format!("{display_name} is down"),
+            (true, true) => display_name.to_owned(),
+            (true, false) => format!("{display_name} {activity}"),
         };
         let name = name.to_owned();
-        let choose = move |_| player.select(SelectedItem::Node(name.clone()), false);
-        view! { <li><button type="button" class=format!("state {class}") on:click=choose>{label}</button></li> }
+        let on_click = move |_| player.select(SelectedItem::Node(name.clone()), false);
+        view! { <li><button type="button" class=format!("state {class}") on:click=on_click>{label}</button></li> }
     };
-    let (gateway, is_on) = &cluster_view.gateway;
+    let (gateway, is_up) = &cluster_view.gateway;
     let (in_flight, queued) = cluster_view.statement_counts;
-    let busy = if in_flight + queued > 0 { "busy" } else { "" };
+    let gateway_activity = if in_flight + queued > 0 { "busy" } else { "" };
     let shards = cluster_view.shards.iter().map(|shard| {
-        one(&shard.name, shard.is_up, if shard.pending_reads > 0 { "reading" } else { "" })
+        node_button(&shard.name, shard.is_up, if shard.pending_reads > 0 { "reading" } else { "" })
     });
     view! {
         <ul class="sql-nodes" aria-label="Nodes" data-role="sql-nodes">
-            {one(gateway, *is_on, busy)}{shards.collect_view()}
+            {node_button(gateway, *is_up, gateway_activity)}{shards.collect_view()}
         </ul>
         {(!cluster_view.open_transactions.is_empty()).then(|| view! { <p data-role="sql-open">{format!("{}.", cluster_view.open_transactions.join(", "))}</p> })}
     }
 }
 
-pub fn tables(player: Player, cluster: usize, cluster_view: &SqlClusterView) -> impl IntoView + use<> {
+pub fn tables(
+    player: Player,
+    cluster: usize,
+    cluster_view: &SqlClusterView,
+) -> impl IntoView + use<> {
     if cluster_view.tables.is_empty() {
         return Either::Left(view! { <p class="quiet">"No tables yet."</p> });
     }
-    let tables = cluster_view.tables.iter().map(|it| {
-        let rekey = (!it.shard_key_candidates.is_empty()).then(|| rekey(player, cluster, cluster_view, it));
-        view! { <figure>{table(it, &cluster_view.shards)}{rekey}</figure> }
+    let tables = cluster_view.tables.iter().map(|table_view| {
+        let shard_key_buttons = (!table_view.shard_key_candidates.is_empty())
+            .then(|| shard_key_buttons(player, cluster, cluster_view, table_view));
+        view! { <figure>{table(table_view, &cluster_view.shards)}{shard_key_buttons}</figure> }
     });
     Either::Right(
         view! { <div class="sql-tables" data-role="sql-tables">{tables.collect_view()}</div> },
@@ -60,7 +65,7 @@ pub fn tables(player: Player, cluster: usize, cluster_view: &SqlClusterView) -> 
 }
 
 /// Buttons that change the shard key of a table and then repeat the recent queries.
-fn rekey(
+fn shard_key_buttons(
     player: Player,
     cluster: usize,
     cluster_view: &SqlClusterView,
@@ -70,7 +75,7 @@ fn rekey(
         "" => editor::CLIENTS[0].to_owned(),
         name => format!("{name}.{}", editor::CLIENTS[0]),
     };
-    let one = |index: usize| {
+    let shard_key_button = |index: usize| {
         let column = table.shard_key_candidates.get(index);
         let (client, text) =
             (client.clone(), command::reshard_statement(&cluster_view.tables, table, column));
@@ -86,37 +91,38 @@ fn rekey(
     view! {
         <details data-role="sql-rekey">
             <summary>"Change shard key"</summary>
-            <div class="button-row">{(0..=table.shard_key_candidates.len()).map(one).collect_view()}</div>
+            <div class="button-row">{(0..=table.shard_key_candidates.len()).map(shard_key_button).collect_view()}</div>
         </details>
     }
 }
 
 fn table(table: &TableView, shards: &[SqlShardView]) -> impl IntoView + use<> {
-    let is_off = |index: usize| shards.get(index).is_some_and(|shard| !shard.is_up);
+    let is_down = |index: usize| shards.get(index).is_some_and(|shard| !shard.is_up);
     let max = table.rows.iter().copied().max().unwrap_or(0).max(1);
     let bytes = |count: u64| unit::bytes(count as f64);
-    let few = table.rows.len() <= 16;
-    let pitch = if few { BAR_PITCH } else { 12 };
+    let show_labels = table.rows.len() <= 16;
+    let pitch = if show_labels { BAR_PITCH } else { 12 };
     let bars = table.rows.iter().enumerate().map(|(index, rows)| {
         let (x, bar_height) = (index * pitch, (rows * MAX_BAR_HEIGHT).div_ceil(max));
         let (middle, top) = (x + pitch / 2, 14 + MAX_BAR_HEIGHT - bar_height);
         view! {
-            <rect class=is_off(index).then_some("off") x=x + 2 y=top width=pitch - 4 height=bar_height>{svg::title().child(bytes(table.bytes[index]))}</rect>
-            {few.then(|| view! {
+            <rect class=is_down(index).then_some("off") x=x + 2 y=top width=pitch - 4 height=bar_height>{svg::title().child(bytes(table.bytes[index]))}</rect>
+            {show_labels.then(|| view! {
                 <text x=middle y=top - 3>{unit::count(*rows as f64)}</text>
                 <text x=middle y=MAX_BAR_HEIGHT + 26>{format!("n{}", index + 1)}</text>
             })}
         }
     });
     let (width, height) = (table.rows.len() * pitch, MAX_BAR_HEIGHT + 30);
-    let listed = table.rows.iter().enumerate();
-    let listed: Vec<String> = listed
+    let per_node = table.rows.iter().enumerate();
+    let per_node: Vec<String> = per_node
         .map(|(index, rows)| format!("n{}: {rows} ({})", index + 1, bytes(table.bytes[index])))
         .collect();
-    let label = format!("Rows of {} on each node: {}", table.name, listed.join(", "));
+    let label = format!("Rows of {} on each node: {}", table.name, per_node.join(", "));
     let total: u64 = table.rows.iter().sum();
-    let skew = (total > 0)
-        .then(|| format!("; max/mean {:.2}", (max * table.rows.len() as u64) as f64 / total as f64));
+    let skew = (total > 0).then(|| {
+        format!("; max/mean {:.2}", (max * table.rows.len() as u64) as f64 / total as f64)
+    });
     view! {
         <figcaption><b>{table.name.clone()}</b>{format!(" ({})", table.columns)}</figcaption>
         <p>{format!("{}, {}", unit::rows(table.total_rows), table.sharding)}{skew}</p>

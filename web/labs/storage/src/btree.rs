@@ -3,36 +3,34 @@
 use std::fmt::Write as _;
 
 use leptos::prelude::*;
-use shardlab_lab_storage::fact::{BtreeView, PageState};
+use shardlab_lab_storage::inspect::{BtreeView, PageState};
 
 use super::labels::bytes;
 use super::{BAR_LEFT, BAR_WIDTH, DIAGRAM_WIDTH, bar};
 
 /// Pairs of CSS class and label.
-pub const LEGEND: &[(&str, &str)] = &[
-    ("table", "page on disk"),
-    ("memory", "cached page"),
-    ("merging", "dirty page"),
-];
+pub const LEGEND: &[(&str, &str)] =
+    &[("table", "page on disk"), ("memory", "cached page"), ("merging", "dirty page")];
 
 const ROW_HEIGHT: u32 = 26;
 const LEVEL_HEIGHT: u32 = 34;
 const MAX_BARS: usize = 110;
 
-pub fn diagram(tree: &BtreeView, log: u64) -> impl IntoView + use<> {
+pub fn diagram(tree: &BtreeView, wal_bytes: u64) -> impl IntoView + use<> {
     let (cached, capacity) = tree.cache;
     let checkpoint = tree.checkpoint.unwrap_or((0, 1));
-    let label = tree.checkpoint.map_or_else(String::new, |(done, all)| format!("{done} of {all}"));
-    let lines = vec![
-        bar(2, "WAL", (log, log.max(1_000_000)), "table", bytes(log)),
+    let label =
+        tree.checkpoint.map_or_else(String::new, |(done, total)| format!("{done} of {total}"));
+    let gauges = vec![
+        bar(2, "WAL", (wal_bytes, wal_bytes.max(1_000_000)), "table", bytes(wal_bytes)),
         bar(2 + ROW_HEIGHT, "cache", tree.cache, "memory", format!("{cached} of {capacity} pages")),
         bar(2 + ROW_HEIGHT * 2, "checkpoint", checkpoint, "merging", label),
     ];
     let mut y = 2 + ROW_HEIGHT * 3;
     let mut levels = Vec::new();
-    for (number, pages) in tree.levels.iter().enumerate() {
-        let name = match number {
-            _ if number + 1 == tree.levels.len() => "leaves",
+    for (depth, pages) in tree.levels.iter().enumerate() {
+        let name = match depth {
+            _ if depth + 1 == tree.levels.len() => "leaves",
             0 => "root",
             _ => "inner",
         };
@@ -51,7 +49,7 @@ pub fn diagram(tree: &BtreeView, log: u64) -> impl IntoView + use<> {
     let label = format!("A B-tree with {} levels of pages", tree.levels.len());
     view! {
         <svg class="engine-drawing" viewBox=format!("0 0 {DIAGRAM_WIDTH} {y}") role="img" aria-label=label data-role="engine-drawing">
-            {lines}
+            {gauges}
             {levels}
         </svg>
     }
@@ -73,15 +71,15 @@ fn bars(pages: &[(u32, PageState)], state: PageState, top: u32) -> String {
     let mut path = String::new();
     for bar in 0..count {
         let bucket = &pages[bar * pages.len() / count..(bar + 1) * pages.len() / count];
-        let has = |state| bucket.iter().filter(|page| page.1 == state).count();
-        let all = [PageState::Dirty, PageState::Cached, PageState::Cold];
-        let dominant = all.into_iter().max_by_key(|state| has(*state));
+        let count_in_state = |state| bucket.iter().filter(|page| page.1 == state).count();
+        let states = [PageState::Dirty, PageState::Cached, PageState::Cold];
+        let dominant = states.into_iter().max_by_key(|state| count_in_state(*state));
         if bucket.is_empty() || dominant != Some(state) {
             continue;
         }
-        let fill = bucket.iter().map(|page| page.0).sum::<u32>() / bucket.len() as u32;
+        let fill_permille = bucket.iter().map(|page| page.0).sum::<u32>() / bucket.len() as u32;
         let (x, height) =
-            (f64::from(BAR_LEFT) + bar as f64 * width, (LEVEL_HEIGHT - 6) * fill / 1_000);
+            (f64::from(BAR_LEFT) + bar as f64 * width, (LEVEL_HEIGHT - 6) * fill_permille / 1_000);
         let (bottom, gap) = (top + LEVEL_HEIGHT - 6, if width > 3.0 { 1.0 } else { 0.3 });
         let _ = write!(path, "M{x:.1} {bottom}v-{height}h{:.1}v{height}z", width - gap);
     }

@@ -1,6 +1,6 @@
 //! User-visible text for the storage lab.
 
-use shardlab_lab_storage::fact::EngineView;
+use shardlab_lab_storage::inspect::EngineView;
 use shardlab_layout::unit;
 
 /// The name and definition of each kind of amplification.
@@ -21,26 +21,28 @@ pub fn title(engine: &EngineView) -> String {
 /// The CSS class and text of the status line.
 #[must_use]
 pub fn status(engine: &EngineView) -> (&'static str, String) {
-    match (engine.is_up, engine.stalled) {
+    match (engine.is_up, engine.stalled_writes) {
         (false, _) => ("fault", "Node is down".to_owned()),
         (true, 0) => ("good", "Accepting writes".to_owned()),
         (true, 1) => ("waiting", "Write stall: 1 worker blocked".to_owned()),
-        (true, some) => ("waiting", format!("Write stall: {some} workers blocked")),
+        (true, count) => ("waiting", format!("Write stall: {count} workers blocked")),
     }
 }
 
 /// The measured and expected values for an entry of `AMPLIFICATIONS`.
 #[must_use]
 pub fn amplification(engine: &EngineView, index: usize) -> (String, String) {
-    let times = |millionths: i64| format!("{} ×", unit::significant(millionths as f64 / 1e6));
-    let measured = engine.measured[index].map_or_else(|| "–".to_owned(), |it| times(it.millionths));
+    let format_factor =
+        |millionths: i64| format!("{} ×", unit::significant(millionths as f64 / 1e6));
+    let measured =
+        engine.measured[index].map_or_else(|| "–".to_owned(), |it| format_factor(it.millionths));
     let expected = engine.expected.map(|it| [it.write, it.read, it.space][index]);
     let expected = expected.map_or_else(
         || "–".to_owned(),
         |(low, high)| match low {
-            low if low == high => times(high),
-            0 => format!("up to {}", times(high)),
-            low => format!("{} to {}", unit::significant(low as f64 / 1e6), times(high)),
+            low if low == high => format_factor(high),
+            0 => format!("up to {}", format_factor(high)),
+            low => format!("{} to {}", unit::significant(low as f64 / 1e6), format_factor(high)),
         },
     );
     (measured, expected)

@@ -6,7 +6,7 @@ pub mod lsm;
 
 use leptos::either::Either;
 use leptos::prelude::*;
-use shardlab_lab_storage::fact::{EngineLayout, EngineView};
+use shardlab_lab_storage::inspect::{EngineLayout, EngineView};
 use shardlab_lab_storage::{Process, view_model};
 use shardlab_ui::lab::LabUi;
 use shardlab_ui::player::Player;
@@ -15,7 +15,9 @@ use shardlab_ui::views::chart::Tables;
 
 pub const UI: LabUi = LabUi {
     clusters: Session::clusters_of::<Process>,
-    sheet: Some(|player, cluster, is_thumbnail| view! { <EnginePanel player cluster is_thumbnail /> }.into_any()),
+    sheet: Some(|player, cluster, is_thumbnail| {
+        view! { <EnginePanel player cluster is_thumbnail /> }.into_any()
+    }),
     time_series: &["write-amplification", "space-amplification", "read-amplification"],
     run_until_suggestions: &["stalled", "merged", "checkpointed", "flushed"],
     has_live_metrics: true,
@@ -57,8 +59,8 @@ fn overview(engine: &EngineView, is_thumbnail: bool) -> impl IntoView + use<> {
         <h3>{labels::title(engine)}</h3>
         <p class=format!("state {class}") data-role="engine-state">{status}</p>
         {drawing}
-        {engine.versions.filter(|_| !is_thumbnail).map(|(retained, behind)| view! {
-            <p data-role="engine-versions">{format!("Versions retained: {retained}. Writes above the GC watermark: {behind}.")}</p>
+        {engine.versions.filter(|_| !is_thumbnail).map(|(retained, above_watermark)| view! {
+            <p data-role="engine-versions">{format!("Versions retained: {retained}. Writes above the GC watermark: {above_watermark}.")}</p>
         })}
         {(!is_thumbnail).then(|| view! { <ul class="engine-key" aria-label="Legend">{legend.collect_view()}</ul> })}
     }

@@ -3,10 +3,10 @@
 use std::fmt::Write as _;
 
 use leptos::prelude::*;
-use shardlab_lab_transactions::fact::{
+use shardlab_lab_transactions::history::TransactionStatus;
+use shardlab_lab_transactions::inspect::{
     DatabaseView, RowVersionView, SessionStepView, TxnSpanView, VersionChainView,
 };
-use shardlab_lab_transactions::history::TransactionStatus;
 use shardlab_lab_transactions::message::StepResult;
 use shardlab_lab_transactions::step::SessionStep;
 use shardlab_layout::unit;
@@ -16,30 +16,38 @@ const INITIAL_VALUE_WIDTH: u32 = 32;
 const LANE_HEIGHT: u32 = 30;
 const LABEL_WIDTH: u32 = 64;
 
-fn x(step: u32) -> u32 {
+fn step_x(step: u32) -> u32 {
     LABEL_WIDTH + INITIAL_VALUE_WIDTH + step * STEP_WIDTH
 }
 
 /// The middle of a lane.
-fn y(lane: usize) -> u32 {
+fn lane_y(lane: usize) -> u32 {
     lane as u32 * LANE_HEIGHT + LANE_HEIGHT / 2
 }
 
 pub fn chart(db: &DatabaseView) -> impl IntoView + use<> {
-    let (sessions, now) = (db.sessions.len(), db.steps.len() as u32);
-    let (width, height) = (x(now.max(4)), (sessions + db.rows.len()) as u32 * LANE_HEIGHT);
+    let (sessions, step_count) = (db.sessions.len(), db.steps.len() as u32);
+    let (width, height) =
+        (step_x(step_count.max(4)), (sessions + db.rows.len()) as u32 * LANE_HEIGHT);
     let label = format!("{} transactions on {} rows", db.transactions.len(), db.rows.len());
     let names = db.sessions.iter().chain(db.rows.iter().map(|row| &row.name));
     let names = names.enumerate().map(|(lane, name)| {
-        view! { <text x="0" y=y(lane) + 4>{unit::truncate(name.to_string(), 8.0)}</text> }
+        view! { <text x="0" y=lane_y(lane) + 4>{unit::truncate(name.to_string(), 8.0)}</text> }
     });
-    let spans = db.transactions.iter().map(|span| span_view(span, now));
+    let spans = db.transactions.iter().map(|span| span_view(span, step_count));
     let chains = db.rows.iter().enumerate();
-    let chains = chains.map(|(at, row)| version_chain(db, row, sessions + at, now));
-    let steps = db.steps.iter().enumerate().map(|(at, step)| step_mark(db, step, at as u32, now));
+    let chains = chains.map(|(index, row)| version_chain(db, row, sessions + index, step_count));
+    let steps = db
+        .steps
+        .iter()
+        .enumerate()
+        .map(|(index, step)| step_mark(db, step, index as u32, step_count));
     let watermark = db.watermark.as_ref().map(|(_, step)| {
-        let line =
-            format!("M{} {}V{height}", x(*step) - STEP_WIDTH / 2, sessions as u32 * LANE_HEIGHT);
+        let line = format!(
+            "M{} {}V{height}",
+            step_x(*step) - STEP_WIDTH / 2,
+            sessions as u32 * LANE_HEIGHT
+        );
         view! { <path class="watermark" data-role="watermark" d=line></path> }
     });
     view! {
@@ -63,7 +71,7 @@ pub(super) fn hue(session: usize) -> String {
     format!("var(--node-{})", session % 8 + 1)
 }
 
-fn status(txn_status: TransactionStatus) -> &'static str {
+fn status_class(txn_status: TransactionStatus) -> &'static str {
     match txn_status {
         TransactionStatus::Open => "open",
         TransactionStatus::Committed => "kept",
@@ -71,11 +79,12 @@ fn status(txn_status: TransactionStatus) -> &'static str {
     }
 }
 
-fn span_view(span: &TxnSpanView, now: u32) -> impl IntoView + use<> {
-    let (from, until) = (x(span.from), x(span.until.unwrap_or(now.saturating_sub(1))));
-    let class = format!("span {}", status(span.status));
+fn span_view(span: &TxnSpanView, step_count: u32) -> impl IntoView + use<> {
+    let (from, until) =
+        (step_x(span.start_step), step_x(span.end_step.unwrap_or(step_count.saturating_sub(1))));
+    let class = format!("span {}", status_class(span.status));
     view! {
-        <rect class=class style=("--hue", hue(span.session)) x=from - 12 y=y(span.session) - 11 width=until - from + 24 height="22" rx="11"></rect>
+        <rect class=class style=("--hue", hue(span.session)) x=from - 12 y=lane_y(span.session) - 11 width=until - from + 24 height="22" rx="11"></rect>
     }
 }
 
@@ -84,14 +93,14 @@ fn version_chain(
     db: &DatabaseView,
     row: &VersionChainView,
     lane: usize,
-    now: u32,
+    step_count: u32,
 ) -> impl IntoView + use<> {
-    let end = |until: Option<u32>| until.map_or(x(now) - STEP_WIDTH / 2, x);
+    let end_x = |until: Option<u32>| until.map_or(step_x(step_count) - STEP_WIDTH / 2, step_x);
     let versions = row.versions.iter().map(|version| {
-        let color = version.writer.map(|by| hue(db.transactions[by].session));
-        let (from, until, class) = version_extent(version, end);
+        let color = version.writer.map(|writer| hue(db.transactions[writer].session));
+        let (from, until, class) = version_extent(version, end_x);
         let value = version.value.map_or_else(|| "∅".to_owned(), |value| value.to_string());
-        let top = y(lane) + if version.status == TransactionStatus::Committed { 0 } else { 3 } - 10;
+        let top = lane_y(lane) + if version.status == TransactionStatus::Committed { 0 } else { 3 } - 10;
         view! {
             <rect class=format!("version {class}") style=("--hue", color) x=from y=top width=until.saturating_sub(from).max(4) height="18" rx="3"></rect>
             <text class="value" x=from + 4 y=top + 13>{value}</text>
@@ -103,14 +112,16 @@ fn version_chain(
 /// The start x, end x and CSS class of a version.
 fn version_extent(
     version: &RowVersionView,
-    end: impl Fn(Option<u32>) -> u32,
+    end_x: impl Fn(Option<u32>) -> u32,
 ) -> (u32, u32, &'static str) {
     match (version.writer, version.resolved_at) {
-        (None, _) => (LABEL_WIDTH, end(version.until), "kept"),
-        (Some(_), Some(settled)) if version.status == TransactionStatus::Committed => {
-            (x(settled), end(version.until), "kept")
+        (None, _) => (LABEL_WIDTH, end_x(version.superseded_at), "kept"),
+        (Some(_), Some(resolved_at)) if version.status == TransactionStatus::Committed => {
+            (step_x(resolved_at), end_x(version.superseded_at), "kept")
         }
-        (Some(_), settled) => (x(version.from), end(settled), status(version.status)),
+        (Some(_), resolved_at) => {
+            (step_x(version.written_at), end_x(resolved_at), status_class(version.status))
+        }
     }
 }
 
@@ -118,40 +129,40 @@ fn version_extent(
 fn step_mark(
     db: &DatabaseView,
     step: &SessionStepView,
-    at: u32,
-    now: u32,
+    index: u32,
+    step_count: u32,
 ) -> impl IntoView + use<> {
-    let (left, lane) = (x(at), y(step.session));
-    let sign = match (&step.result, &step.step) {
+    let (left, center_y) = (step_x(index), lane_y(step.session));
+    let symbol = match (&step.result, &step.step) {
         (StepResult::Blocked(_), _) => "…",
-        (StepResult::Failed(_), _) | (StepResult::Ended(false), _) => "✕",
-        (StepResult::Ended(true), _) => "✓",
+        (StepResult::Failed(_), _) | (StepResult::Ended { committed: false }, _) => "✕",
+        (StepResult::Ended { committed: true }, _) => "✓",
         (StepResult::Begun, _) => "·",
         (StepResult::Rows(_), _) => "R",
-        (StepResult::Changed(_), SessionStep::Insert(..)) => "+",
-        (StepResult::Changed(_), SessionStep::Remove(_)) => "−",
-        (StepResult::Changed(_), _) => "W",
+        (StepResult::RowsAffected(_), SessionStep::Insert { .. }) => "+",
+        (StepResult::RowsAffected(_), SessionStep::Remove(_)) => "−",
+        (StepResult::RowsAffected(_), _) => "W",
         (StepResult::Savepoint, _) => "S",
     };
-    let waited = (!step.blocked_by.is_empty()).then(|| {
-        let until = x(step.until.unwrap_or(now.saturating_sub(1)).max(at));
-        view! { <path class="wait" d=format!("M{left} {}H{}", lane + 9, until + 8)></path> }
+    let wait_line = (!step.blocked_by.is_empty()).then(|| {
+        let until = step_x(step.completed_at.unwrap_or(step_count.saturating_sub(1)).max(index));
+        view! { <path class="wait" d=format!("M{left} {}H{}", center_y + 9, until + 8)></path> }
     });
-    let when = x(step.until.unwrap_or(at).max(at));
+    let completed_x = step_x(step.completed_at.unwrap_or(index).max(index));
     let mut lines = String::new();
-    for (row, _) in step.read.iter().chain(&step.writes) {
-        let to = y(db.sessions.len() + row) - 10;
-        let _ = write!(lines, "M{when} {}V{to}", lane + 9);
+    for (row, _) in step.reads.iter().chain(&step.writes) {
+        let to = lane_y(db.sessions.len() + row) - 10;
+        let _ = write!(lines, "M{completed_x} {}V{to}", center_y + 9);
     }
-    let kind = if step.writes.is_empty() { "line" } else { "line writes" };
+    let line_class = if step.writes.is_empty() { "line" } else { "line writes" };
     let class = match &step.result {
         StepResult::Blocked(_) => "sign waiting",
-        StepResult::Failed(_) | StepResult::Ended(false) => "sign fault",
+        StepResult::Failed(_) | StepResult::Ended { committed: false } => "sign fault",
         _ => "sign",
     };
     view! {
-        {waited}
-        <path class=kind style=("--hue", hue(step.session)) d=lines></path>
-        <text class=class x=left y=lane + 4>{sign}</text>
+        {wait_line}
+        <path class=line_class style=("--hue", hue(step.session)) d=lines></path>
+        <text class=class x=left y=center_y + 4>{symbol}</text>
     }
 }

@@ -1,10 +1,10 @@
 //! The metrics and summary used to compare databases.
 
-use shardlab_layout::answer::join_names;
-use shardlab_layout::beside::{self, ComparedMetric};
-use shardlab_layout::yardstick::{ComparisonSpec, CurveSpec, REQUEST_COMPARISON};
+use shardlab_layout::comparison::{self, ComparedMetric};
+use shardlab_layout::comparison_spec::{ComparisonSpec, CurveSpec, REQUEST_COMPARISON};
+use shardlab_layout::summary::join_names;
 
-pub(super) const COMMITS: ComparisonSpec = ComparisonSpec {
+pub(super) const DATABASE_COMPARISON: ComparisonSpec = ComparisonSpec {
     primary: &[
         ("throughput", "commits"),
         ("drift", "lost updates"),
@@ -25,26 +25,34 @@ pub(super) const COMMITS: ComparisonSpec = ComparisonSpec {
 /// Names the highest throughput without lost updates, the highest abort rate, and any database that
 /// lost updates.
 fn summarize_commits(metrics: &[ComparedMetric], names: &[String]) -> String {
-    let cells =
-        |metric: &str| names.iter().zip(beside::find_cells(metrics, metric)).collect::<Vec<_>>();
-    let lost = cells("drift");
-    let loses = |name: &str| lost.iter().any(|(of, cell)| *of == name && cell.value != 0);
+    let cells = |metric: &str| {
+        names.iter().zip(comparison::find_cells(metrics, metric)).collect::<Vec<_>>()
+    };
+    let lost_updates = cells("drift");
+    let loses_updates = |name: &str| {
+        lost_updates.iter().any(|(database, cell)| *database == name && cell.value != 0)
+    };
     let throughput = cells("throughput");
-    let correct = throughput.iter().filter(|(name, _)| !loses(name));
+    let correct = throughput.iter().filter(|(name, _)| !loses_updates(name));
     let best = correct.max_by_key(|(_, cell)| cell.value);
     let mut sentences = Vec::new();
     if let Some((name, cell)) = best {
-        sentences.push(format!("Highest throughput without lost updates: {name} with {}.", cell.formatted));
+        sentences.push(format!(
+            "Highest throughput without lost updates: {name} with {}.",
+            cell.formatted
+        ));
     }
     let abort_rates = cells("abort-rate");
     if let Some((name, cell)) = abort_rates.iter().max_by_key(|(_, cell)| cell.value)
         && cell.value > 0
     {
-        sentences.push(format!("Highest abort rate: {name} with {} of all attempts.", cell.formatted));
+        sentences
+            .push(format!("Highest abort rate: {name} with {} of all attempts.", cell.formatted));
     }
-    let losers: Vec<&str> = names.iter().map(String::as_str).filter(|name| loses(name)).collect();
-    if !losers.is_empty() {
-        sentences.push(format!("Updates were lost by {}.", join_names(&losers)));
+    let with_lost_updates: Vec<&str> =
+        names.iter().map(String::as_str).filter(|name| loses_updates(name)).collect();
+    if !with_lost_updates.is_empty() {
+        sentences.push(format!("Updates were lost by {}.", join_names(&with_lost_updates)));
     }
     sentences.join(" ")
 }

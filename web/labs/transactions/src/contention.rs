@@ -11,24 +11,32 @@ struct SliderSpec {
     keyword: &'static str,
     stops: &'static [u32],
     format: fn(u32) -> String,
-    write: fn(Player, u32),
+    write_to_scenario: fn(Player, u32),
 }
 
 const ROWS: SliderSpec = SliderSpec {
     keyword: "rows",
     stops: &[1, 2, 4, 8, 16, 32, 64, 100, 200, 400],
     format: |rows| rows.to_string(),
-    write: |player, rows| player.rewrite(&Edit::Option("database", "rows", rows)),
+    write_to_scenario: |player, rows| {
+        player.rewrite(&Edit::Option { keyword: "database", option: "rows", value: rows })
+    },
 };
 
 const ZIPF: SliderSpec = SliderSpec {
     keyword: "zipf",
     stops: &[0, 500, 800, 1_000, 1_200, 1_500, 2_000, 3_000, 5_000],
-    format: exponent,
-    write: |player, zipf| player.rewrite(&Edit::Amount("database", "zipf", &exponent(zipf))),
+    format: format_exponent,
+    write_to_scenario: |player, zipf| {
+        player.rewrite(&Edit::Amount {
+            keyword: "database",
+            option: "zipf",
+            value: &format_exponent(zipf),
+        })
+    },
 };
 
-fn exponent(thousandths: u32) -> String {
+fn format_exponent(thousandths: u32) -> String {
     unit::significant(f64::from(thousandths) / 1e3)
 }
 
@@ -46,23 +54,28 @@ pub(crate) fn Sliders(player: Player) -> impl IntoView {
 }
 
 #[component]
-fn Slider(player: Player, spec: &'static SliderSpec, scenario_value: Memo<Option<u32>>) -> impl IntoView {
-    let (dragged, last) = (RwSignal::new(None), spec.stops.len() - 1);
-    let value = move || dragged.get().or(scenario_value.get()).unwrap_or(0);
+fn Slider(
+    player: Player,
+    spec: &'static SliderSpec,
+    scenario_value: Memo<Option<u32>>,
+) -> impl IntoView {
+    let (dragged_value, last_stop) = (RwSignal::new(None), spec.stops.len() - 1);
+    let value = move || dragged_value.get().or(scenario_value.get()).unwrap_or(0);
     let position =
-        move || spec.stops.iter().position(|it| *it >= value()).unwrap_or(last).to_string();
-    let read =
-        move |event: &Event| spec.stops[event_target_value(event).parse().unwrap_or(0).min(last)];
+        move || spec.stops.iter().position(|it| *it >= value()).unwrap_or(last_stop).to_string();
+    let event_value = move |event: &Event| {
+        spec.stops[event_target_value(event).parse().unwrap_or(0).min(last_stop)]
+    };
     view! {
         <label class:absent=move || scenario_value.get().is_none()>
             {spec.keyword}
-            <input type="range" data-role=spec.keyword min="0" max=last.to_string() step="1"
+            <input type="range" data-role=spec.keyword min="0" max=last_stop.to_string() step="1"
                 prop:value=position
                 aria-valuetext=move || (spec.format)(value())
-                on:input=move |event: Event| dragged.set(Some(read(&event)))
+                on:input=move |event: Event| dragged_value.set(Some(event_value(&event)))
                 on:change=move |event: Event| {
-                    dragged.set(None);
-                    (spec.write)(player, read(&event));
+                    dragged_value.set(None);
+                    (spec.write_to_scenario)(player, event_value(&event));
                 } />
             <span aria-hidden="true">{move || (spec.format)(value())}</span>
         </label>

@@ -2,7 +2,7 @@
 
 use leptos::prelude::*;
 use shardlab_lab_transactions::explain::{Witness, dependencies, witnesses};
-use shardlab_lab_transactions::fact::{DatabaseView, SessionStepView};
+use shardlab_lab_transactions::inspect::{DatabaseView, SessionStepView};
 use shardlab_lab_transactions::verdict::AnomalyFinding;
 use shardlab_lab_transactions::{DependencyEdge, DependencyKind};
 use shardlab_layout::unit;
@@ -23,22 +23,22 @@ struct Edge {
 
 /// Explains each dependency with the statements and versions that witness it. Derived dependencies
 /// expand to their premises.
-fn explanation(db: &DatabaseView, links: &[DependencyEdge]) -> AnyView {
-    let lines = links.iter().map(|link| {
-        let end = |(at, value): Witness| {
-            let step = &db.steps[at];
+fn explanation(db: &DatabaseView, dependency_edges: &[DependencyEdge]) -> AnyView {
+    let lines = dependency_edges.iter().map(|dependency| {
+        let witness_item = |(index, value): Witness| {
+            let step = &db.steps[index];
             let version = value.map_or_else(
-                || format!("no {}", link.key),
-                |value| format!("{} = {value}", link.key),
+                || format!("no {}", dependency.key),
+                |value| format!("{} = {value}", dependency.key),
             );
             let text = format!("{}: {}", db.sessions[step.session], step.step.text());
-            view! { <li><code>{text}</code>{format!(" (step {}, {version})", at + 1)}</li> }
+            view! { <li><code>{text}</code>{format!(" (step {}, {version})", index + 1)}</li> }
         };
-        let ends = witnesses(db, link).into_iter().flatten().map(end);
-        let premises = link.premises().map(|both| {
-            view! { <details data-role="premises"><summary>"Follows from"</summary>{explanation(db, &both)}</details> }
+        let witness_items = witnesses(db, dependency).into_iter().flatten().map(witness_item);
+        let premises = dependency.premises().map(|premises| {
+            view! { <details data-role="premises"><summary>"Follows from"</summary>{explanation(db, &premises)}</details> }
         });
-        view! { <li>{labels::dependency(db, link)}<ul>{ends.collect_view()}</ul>{premises}</li> }
+        view! { <li>{labels::dependency(db, dependency)}<ul>{witness_items.collect_view()}</ul>{premises}</li> }
     });
     view! { <ul>{lines.collect_view()}</ul> }.into_any()
 }
@@ -47,7 +47,7 @@ fn finding(db: &DatabaseView, finding: &AnomalyFinding) -> impl IntoView + use<>
     view! {
         <details class="finding" data-role="finding">
             <summary>{finding.text()}<small>{finding.name}</small></summary>
-            {explanation(db, &finding.links)}
+            {explanation(db, &finding.edges)}
         </details>
     }
 }
@@ -55,17 +55,18 @@ fn finding(db: &DatabaseView, finding: &AnomalyFinding) -> impl IntoView + use<>
 /// The wait-for graph of each deadlock, the dependency graph and the anomalies.
 #[component]
 pub(crate) fn Analysis(database: Memo<Option<DatabaseView>>) -> impl IntoView {
-    let links = Memo::new(move |_| database.read().as_ref().map(dependencies).unwrap_or_default());
+    let dependency_edges =
+        Memo::new(move |_| database.read().as_ref().map(dependencies).unwrap_or_default());
     let deadlock_indices = move || 0..database.read().iter().flat_map(deadlocks).count();
     let deadlock = move |index| {
         database.read().as_ref().and_then(|db| Some(deadlock_graph(db, deadlocks(db).nth(index)?)))
     };
-    let other_links = move || {
+    let harmless_dependencies = move || {
         let database = database.read();
-        let others: Vec<DependencyEdge> = links
+        let others: Vec<DependencyEdge> = dependency_edges
             .get()
             .into_iter()
-            .filter_map(|(link, highlighted)| (!highlighted).then_some(link))
+            .filter_map(|(dependency, highlighted)| (!highlighted).then_some(dependency))
             .collect();
         let list = explanation(database.as_ref().filter(|_| !others.is_empty())?, &others);
         Some(view! { <details class="finding"><summary>"Dependencies"</summary>{list}</details> })
@@ -75,12 +76,12 @@ pub(crate) fn Analysis(database: Memo<Option<DatabaseView>>) -> impl IntoView {
         <For each=deadlock_indices key=|index| *index let:index>
             <Diagram label="Deadlock">{move || deadlock(index)}</Diagram>
         </For>
-        <Show when=move || !links.read().is_empty()>
+        <Show when=move || !dependency_edges.read().is_empty()>
             <Diagram label="Dependencies">
-                {move || database.read().as_ref().map(|db| dependency_graph(db, &links.read()))}
+                {move || database.read().as_ref().map(|db| dependency_graph(db, &dependency_edges.read()))}
             </Diagram>
         </Show>
-        {other_links}
+        {harmless_dependencies}
         {move || database.read().as_ref().map(findings)}
     }
 }
@@ -99,10 +100,13 @@ fn deadlock_graph(db: &DatabaseView, step: &SessionStepView) -> impl IntoView + 
     graph("Deadlock", &nodes, &edges)
 }
 
-fn dependency_graph(db: &DatabaseView, links: &[(DependencyEdge, bool)]) -> impl IntoView + use<> {
+fn dependency_graph(
+    db: &DatabaseView,
+    dependency_edges: &[(DependencyEdge, bool)],
+) -> impl IntoView + use<> {
     let (mut nodes, mut edges) = (Vec::new(), Vec::new());
-    for (link, highlighted) in links {
-        let [from, to] = [link.from, link.to].map(|id| {
+    for (dependency, highlighted) in dependency_edges {
+        let [from, to] = [dependency.from, dependency.to].map(|id| {
             let span = &db.transactions[id as usize];
             let node = (span.name.as_str(), span.session);
             nodes.iter().position(|it| *it == node).unwrap_or_else(|| {
@@ -110,7 +114,7 @@ fn dependency_graph(db: &DatabaseView, links: &[(DependencyEdge, bool)]) -> impl
                 nodes.len() - 1
             })
         });
-        let kind = match link.kind {
+        let kind = match dependency.kind {
             DependencyKind::WriteWrite => "ww",
             DependencyKind::WriteRead => "wr",
             DependencyKind::ReadWrite | DependencyKind::PredicateReadWrite => "rw",
@@ -119,7 +123,7 @@ fn dependency_graph(db: &DatabaseView, links: &[(DependencyEdge, bool)]) -> impl
         edges.push(Edge {
             from,
             to,
-            label: format!("{kind} {}", link.key),
+            label: format!("{kind} {}", dependency.key),
             highlighted: *highlighted,
         });
     }
@@ -128,21 +132,21 @@ fn dependency_graph(db: &DatabaseView, links: &[(DependencyEdge, bool)]) -> impl
 
 /// Draws (name, session) nodes in a row. Edges that do not lead to the next node are routed below.
 fn graph(title: &'static str, nodes: &[(&str, usize)], edges: &[Edge]) -> impl IntoView + use<> {
-    let middle = |at: usize| at * NODE_PITCH + NODE_WIDTH / 2 + 1;
-    let boxes = nodes.iter().enumerate().map(|(at, (name, session))| {
+    let center_x = |index: usize| index * NODE_PITCH + NODE_WIDTH / 2 + 1;
+    let boxes = nodes.iter().enumerate().map(|(index, (name, session))| {
         view! {
-            <rect class="span" style=("--hue", chart::hue(*session)) x=middle(at) - NODE_WIDTH / 2 y="9" width=NODE_WIDTH height="22" rx="11"></rect>
-            <text class="sign" x=middle(at) y="24">{unit::truncate((*name).to_owned(), 8.0)}</text>
+            <rect class="span" style=("--hue", chart::hue(*session)) x=center_x(index) - NODE_WIDTH / 2 y="9" width=NODE_WIDTH height="22" rx="11"></rect>
+            <text class="sign" x=center_x(index) y="24">{unit::truncate((*name).to_owned(), 8.0)}</text>
         }
     });
-    let (mut lane, mut description) = (34_usize, title.to_owned());
+    let (mut detour_y, mut description) = (34_usize, title.to_owned());
     let arrows = edges.iter().map(|edge| {
-        let (from, to) = (middle(edge.from), middle(edge.to));
+        let (from, to) = (center_x(edge.from), center_x(edge.to));
         let (path, y) = if edge.to == edge.from + 1 {
             (format!("M{} 20H{}m-6-4l6 4l-6 4", from + NODE_WIDTH / 2, to - NODE_WIDTH / 2), 14)
         } else {
-            lane += 20;
-            (format!("M{} 31V{lane}H{}V32m-4 6l4-6l4 6", from + 8, to - 8), lane - 5)
+            detour_y += 20;
+            (format!("M{} 31V{detour_y}H{}V32m-4 6l4-6l4 6", from + 8, to - 8), detour_y - 5)
         };
         description.extend(["; ", nodes[edge.from].0, " to ", nodes[edge.to].0, ", ", &edge.label]);
         let class = if edge.highlighted { "depends lit" } else { "depends" };
@@ -152,6 +156,6 @@ fn graph(title: &'static str, nodes: &[(&str, usize)], edges: &[Edge]) -> impl I
     let (arrows, width) =
         (arrows.collect_view(), nodes.len().saturating_sub(1) * NODE_PITCH + NODE_WIDTH + 2);
     view! {
-        <svg width=width height=lane + 4 role="img" aria-label=description data-role="cycle">{arrows}{boxes.collect_view()}</svg>
+        <svg width=width height=detour_y + 4 role="img" aria-label=description data-role="cycle">{arrows}{boxes.collect_view()}</svg>
     }
 }

@@ -26,8 +26,9 @@ struct Exploration {
 }
 
 impl Exploration {
-    fn run_next(&mut self, labs: Registry, all: &Interleavings) {
-        let (text, mut classes) = (all.text(self.completed, self.limit < self.total), Vec::new());
+    fn run_next(&mut self, labs: Registry, interleavings: &Interleavings) {
+        let (text, mut classes) =
+            (interleavings.text(self.completed, self.limit < self.total), Vec::new());
         let mut session = Session::open_with_budget(labs, &text, &EXECUTION_BUDGET);
         session.seek(session.end());
         while !session.compute(10_000) {}
@@ -36,13 +37,13 @@ impl Exploration {
             self.limit = self.completed;
             return;
         }
-        for (at, db) in view_model::databases(&session).iter().enumerate() {
-            if self.databases.len() == at {
+        for (index, db) in view_model::databases(&session).iter().enumerate() {
+            if self.databases.len() == index {
                 self.databases.push((super::labels::title(db), OutcomeTally::default()));
             }
             let outcome = InterleavingOutcome::new(db);
             classes.push(outcome_class(&outcome));
-            self.databases[at].1.add(outcome, self.completed);
+            self.databases[index].1.add(outcome, self.completed);
         }
         self.runs.push((format!("#{}", encode_link(&text)), classes));
         self.completed += 1;
@@ -55,19 +56,24 @@ fn now_ms() -> f64 {
 
 /// Runs a batch of the interleavings of `text` per frame. Stops when unmounted or restarted with
 /// another scenario.
-fn explore(labs: Registry, text: String, all: Interleavings, results: RwSignal<Exploration>) {
+fn explore(
+    labs: Registry,
+    text: String,
+    interleavings: Interleavings,
+    results: RwSignal<Exploration>,
+) {
     let deadline = now_ms() + FRAME_BUDGET_MS;
     let is_pending = |exploration: &Exploration| {
         exploration.completed < exploration.limit && exploration.text == text
     };
     let has_more = results.try_update(|exploration| {
         while is_pending(exploration) && now_ms() < deadline {
-            exploration.run_next(labs, &all);
+            exploration.run_next(labs, &interleavings);
         }
         is_pending(exploration)
     });
     if has_more == Some(true) {
-        request_animation_frame(move || explore(labs, text, all, results));
+        request_animation_frame(move || explore(labs, text, interleavings, results));
     }
 }
 
@@ -78,18 +84,21 @@ pub(crate) fn InterleavingExplorer(player: Player) -> impl IntoView {
     let text = player.watch_text(|session| session.text().to_owned());
     let start = move |_| {
         let text = text.get_untracked();
-        let Some(all) = Interleavings::of(labs, &text) else { return };
-        let total = all.total();
+        let Some(interleavings) = Interleavings::from_source(labs, &text) else { return };
+        let total = interleavings.total();
         results.set(Exploration {
             text: text.clone(),
             limit: total.min(MAX_INTERLEAVINGS),
             total,
             ..Exploration::default()
         });
-        explore(labs, text, all, results);
+        explore(labs, text, interleavings, results);
     };
-    let total =
-        Memo::new(move |_| text.with(|text| Interleavings::of(labs, text).map(|all| all.total())));
+    let total = Memo::new(move |_| {
+        text.with(|text| {
+            Interleavings::from_source(labs, text).map(|interleavings| interleavings.total())
+        })
+    });
     let label = move || match total.get() {
         Some(total) if total <= MAX_INTERLEAVINGS => format!("Run all {total} interleavings"),
         _ => format!("Run {MAX_INTERLEAVINGS} interleavings"),
@@ -122,10 +131,10 @@ pub(crate) fn InterleavingExplorer(player: Player) -> impl IntoView {
 
 /// One row per outcome, linked to the first interleaving that produced it.
 fn outcome_rows(labs: Registry, exploration: &Exploration) -> impl IntoView + use<> {
-    let all = Interleavings::of(labs, &exploration.text);
-    let each = exploration.databases.iter().enumerate().map(|(at, (name, tally))| {
-        let line = |(outcome, count, first): &(InterleavingOutcome, u64, u64)| {
-            let text = all.as_ref().map(|all| all.text(*first, exploration.limit < exploration.total));
+    let interleavings = Interleavings::from_source(labs, &exploration.text);
+    let sections = exploration.databases.iter().enumerate().map(|(index, (name, tally))| {
+        let outcome_row = |(outcome, count, first_interleaving): &(InterleavingOutcome, u64, u64)| {
+            let text = interleavings.as_ref().map(|interleavings| interleavings.text(*first_interleaving, exploration.limit < exploration.total));
             let href = format!("#{}", encode_link(&text.unwrap_or_default()));
             let class = outcome_class(outcome);
             let (label, count) = (outcome.text(), count.to_string());
@@ -134,11 +143,11 @@ fn outcome_rows(labs: Registry, exploration: &Exploration) -> impl IntoView + us
         let name = name.clone();
         view! {
             <tr><th scope="rowgroup" colspan="2">{name}</th></tr>
-            {tally.entries.iter().map(line).collect_view()}
-            {(exploration.completed == exploration.limit).then(|| outcome_grid(exploration, at))}
+            {tally.entries.iter().map(outcome_row).collect_view()}
+            {(exploration.completed == exploration.limit).then(|| outcome_grid(exploration, index))}
         }
     });
-    each.collect_view()
+    sections.collect_view()
 }
 
 pub(super) fn outcome_class(outcome: &InterleavingOutcome) -> &'static str {
@@ -153,12 +162,12 @@ pub(super) fn outcome_class(outcome: &InterleavingOutcome) -> &'static str {
 fn outcome_grid(exploration: &Exploration, database: usize) -> impl IntoView + use<> {
     let cells = (1_u32..).zip(&exploration.runs).map(|(number, (href, classes))| {
         let class = classes.get(database).copied().unwrap_or_default();
-        let (sign, outcome) = match class {
+        let (symbol, outcome) = match class {
             "good" => ("✓", "all committed"),
             "fault" => ("✕", "anomaly"),
             _ => ("·", "not all committed"),
         };
-        view! { <a class=class href=href.clone() target="_blank" aria-label=format!("Interleaving {number}: {outcome}")>{sign}</a> }
+        view! { <a class=class href=href.clone() target="_blank" aria-label=format!("Interleaving {number}: {outcome}")>{symbol}</a> }
     });
     view! {
         <tr><td colspan="2"><details>

@@ -1,6 +1,6 @@
 //! User-visible text for step results and checker verdicts.
 
-use shardlab_lab_transactions::fact::{DatabaseView, SessionStepView};
+use shardlab_lab_transactions::inspect::{DatabaseView, SessionStepView};
 use shardlab_lab_transactions::message::{NamedRow, StepError, StepResult};
 use shardlab_lab_transactions::step::{RowPredicate, SessionStep};
 use shardlab_lab_transactions::verdict::AnomalyFinding;
@@ -18,8 +18,8 @@ pub fn title(db: &DatabaseView) -> String {
 /// The CSS class and text of the checker's current verdict.
 #[must_use]
 pub fn verdict(db: &DatabaseView) -> (&'static str, String) {
-    let found: Vec<String> = db.findings.iter().map(AnomalyFinding::text).collect();
-    match (found.is_empty(), db.is_serializable) {
+    let anomalies: Vec<String> = db.findings.iter().map(AnomalyFinding::text).collect();
+    match (anomalies.is_empty(), db.is_serializable) {
         (true, _) => match db.clients {
             Some((clients, committed)) => (
                 "good",
@@ -27,17 +27,17 @@ pub fn verdict(db: &DatabaseView) -> (&'static str, String) {
             ),
             None => ("good", "Serializable so far".to_owned()),
         },
-        (false, true) => ("waiting", found.join("; ")),
-        (false, false) => ("fault", format!("Not serializable: {}", found.join("; "))),
+        (false, true) => ("waiting", anomalies.join("; ")),
+        (false, false) => ("fault", format!("Not serializable: {}", anomalies.join("; "))),
     }
 }
 
 /// Lists the sessions that have blocked or had a step fail.
 #[must_use]
 pub fn contention_summary(db: &DatabaseView) -> String {
-    let sessions_that = |pick: fn(&SessionStepView) -> bool, verb: &str| {
+    let sessions_that = |predicate: fn(&SessionStepView) -> bool, verb: &str| {
         let mut names: Vec<&str> = Vec::new();
-        for step in db.steps.iter().filter(|step| pick(step)) {
+        for step in db.steps.iter().filter(|step| predicate(step)) {
             let name = &*db.sessions[step.session];
             if !names.contains(&name) {
                 names.push(name);
@@ -45,7 +45,7 @@ pub fn contention_summary(db: &DatabaseView) -> String {
         }
         (!names.is_empty()).then(|| format!("{} {verb}", names.join(" and ")))
     };
-    let refused = |step: &SessionStepView| match &step.result {
+    let has_failed = |step: &SessionStepView| match &step.result {
         StepResult::Failed(
             StepError::Aborted | StepError::NoTransaction | StepError::AlreadyInTransaction,
         ) => false,
@@ -54,7 +54,7 @@ pub fn contention_summary(db: &DatabaseView) -> String {
     };
     let parts = [
         sessions_that(|step| !step.blocked_by.is_empty(), "waited"),
-        sessions_that(refused, "failed"),
+        sessions_that(has_failed, "failed"),
     ];
     parts.into_iter().flatten().collect::<Vec<_>>().join(", ")
 }
@@ -65,14 +65,14 @@ pub fn step_result(step: &SessionStepView) -> (&'static str, String) {
     let (class, text) = match &step.result {
         StepResult::Begun => ("", "begun".to_owned()),
         StepResult::Rows(rows) => ("", format_rows(rows, &step.step)),
-        StepResult::Changed(0) => ("", "no row".to_owned()),
-        StepResult::Changed(1) => ("", "done".to_owned()),
-        StepResult::Changed(count) => ("", format!("{count} rows")),
+        StepResult::RowsAffected(0) => ("", "no row".to_owned()),
+        StepResult::RowsAffected(1) => ("", "done".to_owned()),
+        StepResult::RowsAffected(count) => ("", format!("{count} rows")),
         StepResult::Blocked(other) => ("waiting", format!("waits for {other}")),
         StepResult::Failed(error) => ("fault", format_error(error)),
         StepResult::Savepoint => ("", "done".to_owned()),
-        StepResult::Ended(true) => ("good", "committed".to_owned()),
-        StepResult::Ended(false) => ("fault", "rolled back".to_owned()),
+        StepResult::Ended { committed: true } => ("good", "committed".to_owned()),
+        StepResult::Ended { committed: false } => ("fault", "rolled back".to_owned()),
     };
     match &step.result {
         StepResult::Blocked(_) => (class, text),
@@ -89,27 +89,31 @@ fn format_rows(rows: &[NamedRow], step: &SessionStep) -> String {
             row.value.to_string()
         }
         _ => {
-            let each = rows.iter().map(|row| format!("{} = {}", row.name, row.value));
-            each.collect::<Vec<_>>().join(", ")
+            let assignments = rows.iter().map(|row| format!("{} = {}", row.name, row.value));
+            assignments.collect::<Vec<_>>().join(", ")
         }
     }
 }
 
 fn format_error(error: &StepError) -> String {
     match error {
-        StepError::ConcurrentUpdate(by) => format!("error: concurrent update by {by}"),
+        StepError::ConcurrentUpdate(other_session) => {
+            format!("error: concurrent update by {other_session}")
+        }
         StepError::SerializationFailure => "error: serialization failure".to_owned(),
         StepError::Deadlock => "error: deadlock detected".to_owned(),
         StepError::DuplicateKey => "error: duplicate key".to_owned(),
-        StepError::Locked(by) => format!("error: row locked by {by}"),
+        StepError::Locked(other_session) => format!("error: row locked by {other_session}"),
         StepError::NoSavepoint => "no such savepoint".to_owned(),
         StepError::Aborted => "transaction already aborted".to_owned(),
         StepError::NoTransaction => "no transaction in progress".to_owned(),
         StepError::AlreadyInTransaction => "transaction already in progress".to_owned(),
         StepError::TooManyRows => "too many rows".to_owned(),
         StepError::UnsupportedLevel => "unsupported isolation level".to_owned(),
-        StepError::Wounded(by) => format!("error: wounded by {by} (wound-wait)"),
-        StepError::Died(by) => format!("error: younger than {by} (wait-die)"),
+        StepError::Wounded(other_session) => {
+            format!("error: wounded by {other_session} (wound-wait)")
+        }
+        StepError::Died(other_session) => format!("error: younger than {other_session} (wait-die)"),
         StepError::ReadOnly => "error: read-only transaction".to_owned(),
         StepError::NoSnapshot => "no such snapshot".to_owned(),
         StepError::WrongTimestampKind => "unsupported with this timestamp source".to_owned(),
@@ -120,18 +124,18 @@ fn format_error(error: &StepError) -> String {
 /// Explains why one transaction precedes another.
 #[must_use]
 pub fn dependency(db: &DatabaseView, dependency: &DependencyEdge) -> String {
-    let name = |at: u32| db.transactions.get(at as usize).map_or("?", |it| it.name.as_str());
+    let name = |index: u32| db.transactions.get(index as usize).map_or("?", |it| it.name.as_str());
     let (from, to, row) = (name(dependency.from), name(dependency.to), &dependency.key);
-    let shown = match dependency.value.as_str() {
+    let version = match dependency.value.as_str() {
         "" | "null" => row.clone(),
         value => format!("{row} = {value}"),
     };
     match dependency.kind {
         DependencyKind::WriteWrite => format!("{to} overwrote {from}'s version of {row}"),
-        DependencyKind::WriteRead => format!("{to} read {shown}, which {from} wrote"),
-        DependencyKind::ReadWrite => format!("{from} read {shown}, which {to} overwrote"),
+        DependencyKind::WriteRead => format!("{to} read {version}, which {from} wrote"),
+        DependencyKind::ReadWrite => format!("{from} read {version}, which {to} overwrote"),
         DependencyKind::PredicateReadWrite => {
-            format!("{from}'s predicate read missed {shown}, which {to} wrote")
+            format!("{from}'s predicate read missed {version}, which {to} wrote")
         }
         DependencyKind::Order => format!("{to} came after {from}"),
     }
@@ -151,8 +155,8 @@ mod tests {
             step,
             result,
             blocked_by: waited.iter().map(|name| (*name).into()).collect(),
-            until: Some(0),
-            read: Vec::new(),
+            completed_at: Some(0),
+            reads: Vec::new(),
             writes: Vec::new(),
             examined: Vec::new(),
             conflict: Default::default(),
@@ -164,26 +168,26 @@ mod tests {
         let rows =
             |names: &[&str]| RowPredicate::Named(names.iter().map(|name| (*name).into()).collect());
         let row = |name: &str, value| NamedRow { name: name.into(), value };
-        let one =
+        let single_row =
             step(SessionStep::Read(rows(&["x"]), None), StepResult::Rows(vec![row("x", 7)]), &[]);
-        assert_eq!(step_result(&one), ("", "7".to_owned()));
-        let two = StepResult::Rows(vec![row("x", 7), row("y", -1)]);
+        assert_eq!(step_result(&single_row), ("", "7".to_owned()));
+        let two_rows = StepResult::Rows(vec![row("x", 7), row("y", -1)]);
         assert_eq!(
-            step_result(&step(SessionStep::Read(rows(&["x", "y"]), None), two, &[])).1,
+            step_result(&step(SessionStep::Read(rows(&["x", "y"]), None), two_rows, &[])).1,
             "x = 7, y = -1"
         );
-        let none = step(
+        let no_rows = step(
             SessionStep::Read(RowPredicate::Value(3), None),
             StepResult::Rows(Vec::new()),
             &[],
         );
-        assert_eq!(step_result(&none).1, "no row");
+        assert_eq!(step_result(&no_rows).1, "no row");
     }
 
     #[test]
     fn summary_names_each_session_once() {
         let begun = step(SessionStep::Begin(None), StepResult::Begun, &[]);
-        let waited = step(SessionStep::Commit, StepResult::Changed(1), &["t2"]);
+        let waited = step(SessionStep::Commit, StepResult::RowsAffected(1), &["t2"]);
         let failed = |error| step(SessionStep::Commit, StepResult::Failed(error), &[]);
         let steps = vec![begun, waited.clone(), waited, failed(StepError::Deadlock)];
         let mut db = DatabaseView {
@@ -204,20 +208,24 @@ mod tests {
         };
         assert_eq!(contention_summary(&db), "t1 waited, t1 failed");
         db.steps = vec![failed(StepError::Aborted)];
-        assert_eq!(contention_summary(&db), "", "steps of an already aborted transaction are not counted");
+        assert_eq!(
+            contention_summary(&db),
+            "",
+            "steps of an already aborted transaction are not counted"
+        );
     }
 
     #[test]
     fn blocked_step_names_its_blocker() {
-        let open = step(SessionStep::Commit, StepResult::Blocked("t1".into()), &["t1"]);
-        assert_eq!(step_result(&open), ("waiting", "waits for t1".to_owned()));
-        let done = step(
+        let blocked = step(SessionStep::Commit, StepResult::Blocked("t1".into()), &["t1"]);
+        assert_eq!(step_result(&blocked), ("waiting", "waits for t1".to_owned()));
+        let failed = step(
             SessionStep::Commit,
             StepResult::Failed(StepError::ConcurrentUpdate("t1".into())),
             &["t1"],
         );
         assert_eq!(
-            step_result(&done),
+            step_result(&failed),
             ("fault", "waited for t1, then error: concurrent update by t1".to_owned())
         );
     }

@@ -4,8 +4,8 @@
 use leptos::html;
 use leptos::prelude::*;
 use shardlab_lab_transactions::columns;
-use shardlab_lab_transactions::fact::DatabaseView;
 use shardlab_lab_transactions::hermitage::{self, ANOMALIES};
+use shardlab_lab_transactions::inspect::DatabaseView;
 use shardlab_lab_transactions::level::LEVELS;
 use shardlab_lab_transactions::outcome::InterleavingOutcome;
 use shardlab_lab_transactions::view_model;
@@ -30,7 +30,7 @@ struct Cell {
 #[derive(Default)]
 struct Table {
     /// The pasted sessions; `None` for Hermitage.
-    pasted: Option<String>,
+    pasted_sessions: Option<String>,
     rows: Vec<Vec<Cell>>,
     error: String,
 }
@@ -47,8 +47,8 @@ impl Table {
     fn advance(&mut self, labs: Registry) -> Option<()> {
         let (_, level, _) = *LEVELS.get(self.rows.len())?;
         let href = |text: &str| format!("#{}", encode_link(text));
-        if let Some(pasted) = &self.pasted {
-            let (rows, steps) = columns::parse(pasted);
+        if let Some(pasted_sessions) = &self.pasted_sessions {
+            let (rows, steps) = columns::parse(pasted_sessions);
             let text = hermitage::scenario(level, rows, &steps);
             let diagnostic =
                 Session::open(labs, &text).diagnostics().first().map(|it| it.message.clone());
@@ -69,13 +69,18 @@ impl Table {
         }
         let cells = (0..ANOMALIES.len()).map(|column| {
             let cell = hermitage::cell(level, column, |text| run_scenario(labs, text))?;
-            let class = match cell.mark {
+            let class = match cell.prevented {
                 hermitage::Prevented::Always => "good",
                 hermitage::Prevented::Sometimes => "waiting",
                 hermitage::Prevented::Never => "fault",
             };
             let note = cell.published.map(|mark| format!("({mark})")).unwrap_or_default();
-            Some(Cell { class, label: cell.mark.symbol().to_owned(), note, href: href(&cell.text) })
+            Some(Cell {
+                class,
+                label: cell.prevented.symbol().to_owned(),
+                note,
+                href: href(&cell.scenario_text),
+            })
         });
         self.rows.push(cells.collect::<Option<_>>()?);
         Some(())
@@ -91,13 +96,13 @@ fn compute_rows(labs: Registry, table: RwSignal<Table>) {
 
 #[component]
 pub(crate) fn IsolationMatrix(labs: Registry) -> impl IntoView {
-    let (results, area) = (RwSignal::new(Table::default()), NodeRef::<html::Textarea>::new());
-    let start = move |pasted: Option<String>| {
-        results.set(Table { pasted, ..Table::default() });
+    let (results, textarea) = (RwSignal::new(Table::default()), NodeRef::<html::Textarea>::new());
+    let start = move |pasted_sessions: Option<String>| {
+        results.set(Table { pasted_sessions, ..Table::default() });
         compute_rows(labs, results);
     };
     let run_pasted = move |_| {
-        let text = area.get_untracked().map(|area| area.value());
+        let text = textarea.get_untracked().map(|textarea| textarea.value());
         start(text.filter(|text| !text.trim().is_empty()).or_else(|| Some(EXAMPLE.to_owned())));
     };
     let error = move || view! { <p class="state fault" role="status">{move || results.read().error.clone()}</p> };
@@ -106,13 +111,13 @@ pub(crate) fn IsolationMatrix(labs: Registry) -> impl IntoView {
             <details>
                 <summary>"Compare all databases and isolation levels"</summary>
                 <textarea class="field pasted" rows="5" spellcheck="false" aria-label="Sessions as columns" data-role="levels-pasted"
-                    placeholder=EXAMPLE node_ref=area></textarea>
+                    placeholder=EXAMPLE node_ref=textarea></textarea>
                 <div class="button-row">
                     <button type="button" class="button small" data-role="levels-start" on:click=run_pasted>"Run these sessions"</button>
                     <button type="button" class="button small" data-role="hermitage-start" on:click=move |_| start(None)>"Compute the Hermitage table"</button>
                 </div>
                 <Show when=move || !results.read().rows.is_empty() fallback=error>
-                    {move || results.read().pasted.is_none().then(legend)}
+                    {move || results.read().pasted_sessions.is_none().then(legend)}
                     <Tables title="Levels">
                         <table class="metrics" data-role="levels">{move || results.with(table)}</table>
                     </Tables>
@@ -135,7 +140,7 @@ fn legend() -> impl IntoView {
 }
 
 fn table(table: &Table) -> impl IntoView + use<> {
-    let columns: &[&str] = if table.pasted.is_some() { &["Outcome"] } else { &ANOMALIES };
+    let columns: &[&str] = if table.pasted_sessions.is_some() { &["Outcome"] } else { &ANOMALIES };
     let columns = columns.iter().map(|name| view! { <th scope="col">{*name}</th> });
     let rows = table.rows.iter().zip(LEVELS).map(|(cells, (product, _, (level, _)))| {
         let cells = cells.iter().cloned().map(|Cell { class, label, note, href }| {

@@ -10,7 +10,7 @@ pub mod levels;
 pub mod table;
 
 use leptos::prelude::*;
-use shardlab_lab_transactions::fact::{DatabaseReplicaView, DatabaseView, Role};
+use shardlab_lab_transactions::inspect::{DatabaseReplicaView, DatabaseView, Role};
 use shardlab_lab_transactions::{Process, view_model};
 use shardlab_ui::lab::LabUi;
 use shardlab_ui::player::session::Session;
@@ -18,10 +18,12 @@ use shardlab_ui::player::{Player, SelectedItem};
 
 pub const UI: LabUi = LabUi {
     clusters: Session::clusters_of::<Process>,
-    sheet: Some(|player, cluster, is_thumbnail| view! { <DatabasePanel player cluster is_thumbnail /> }.into_any()),
+    sheet: Some(|player, cluster, is_thumbnail| {
+        view! { <DatabasePanel player cluster is_thumbnail /> }.into_any()
+    }),
     run_until_suggestions: &["blocked", "aborted", "committed"],
     has_live_metrics: true,
-    comparison: Some(&comparison::COMMITS),
+    comparison: Some(&comparison::DATABASE_COMPARISON),
     starter_line: "database a: repeatable-read, x = 10, y = 20",
     ..LabUi::DEFAULT
 };
@@ -63,30 +65,31 @@ fn overview(player: Player, db: &DatabaseView, is_thumbnail: bool) -> impl IntoV
         <p class=format!("state {class}") data-role="database-verdict">{label}</p>
         {(!is_thumbnail && !db.weakest_violated.is_empty()).then(|| view! { <p data-role="ruled-out"><small>{format!("Violates {} and all stronger levels.", db.weakest_violated.join(", "))}</small></p> })}
         {db.conflict.as_ref().filter(|_| !is_thumbnail).map(|it| view! { <p class="conflict" data-role="conflict"><small>{format!("Last abort: {it}")}</small></p> })}
-        {(!db.replicas.is_empty()).then(|| machines(player, &db.replicas))}
+        {(!db.replicas.is_empty()).then(|| replica_list(player, &db.replicas))}
     }
 }
 
 /// The database's replicas, with their Raft role and applied index.
-fn machines(player: Player, all: &[DatabaseReplicaView]) -> impl IntoView + use<> {
-    let item = |machine: &DatabaseReplicaView| {
-        let (class, role) = match machine.role {
+fn replica_list(player: Player, replicas: &[DatabaseReplicaView]) -> impl IntoView + use<> {
+    let item = |replica: &DatabaseReplicaView| {
+        let (class, role) = match replica.role {
             Some(Role::Leader) => ("leads", "is leader"),
             Some(Role::Follower) => ("", "is follower"),
             Some(Role::Candidate | Role::PreCandidate) => ("waiting", "is candidate"),
             None => ("off", "is down"),
         };
-        let (name, text) = (machine.name.clone(), format!("{} {role}", machine.name));
-        let log =
-            machine.role.map(|_| view! { <small>{format!("applied index {}", machine.applied)}</small> });
+        let (name, text) = (replica.name.clone(), format!("{} {role}", replica.name));
+        let applied_index = replica
+            .role
+            .map(|_| view! { <small>{format!("applied index {}", replica.applied)}</small> });
         view! {
-            <li class=class data-node=machine.name.clone()>
+            <li class=class data-node=replica.name.clone()>
                 <button type="button" class="link" on:click=move |_| player.select(SelectedItem::Node(name.clone()), false)>{text}</button>
-                {log}
+                {applied_index}
             </li>
         }
     };
-    view! { <ul class="machines" aria-label="Replicas">{all.iter().map(item).collect_view()}</ul> }
+    view! { <ul class="machines" aria-label="Replicas">{replicas.iter().map(item).collect_view()}</ul> }
 }
 
 /// The locks that sessions hold or wait for, and the session that holds back the GC watermark.

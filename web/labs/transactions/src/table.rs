@@ -3,7 +3,7 @@
 use leptos::either::Either;
 use leptos::prelude::*;
 use shardlab_lab_transactions::explain::explain_reads;
-use shardlab_lab_transactions::fact::{AlignedStepView, DatabaseView, align_steps};
+use shardlab_lab_transactions::inspect::{AlignedStepView, DatabaseView, align_steps};
 use shardlab_lab_transactions::view_model;
 use shardlab_ui::player::{Player, SelectedItem};
 use shardlab_ui::views::chart::Tables;
@@ -15,22 +15,28 @@ const MAX_SOURCES: usize = 4;
 
 #[component]
 pub(crate) fn StepTable(player: Player) -> impl IntoView {
-    let all = player.watch(view_model::databases);
-    let head = move || {
-        let names = all.with(|all| all.iter().map(column_title).collect::<Vec<_>>());
+    let databases = player.watch(view_model::databases);
+    let headers = move || {
+        let names =
+            databases.with(|databases| databases.iter().map(column_title).collect::<Vec<_>>());
         names.into_iter().map(|name| view! { <th scope="col">{name}</th> }).collect_view()
     };
-    let lines = move || {
-        all.with(|all| align_steps(all).iter().map(|line| row(player, all, line)).collect_view())
+    let rows = move || {
+        databases.with(|databases| {
+            align_steps(databases)
+                .iter()
+                .map(|aligned_step| row(player, databases, aligned_step))
+                .collect_view()
+        })
     };
     let verdicts = move || {
-        all.with(|all| {
+        databases.with(|databases| {
             let cell = |db: &DatabaseView| {
                 let (class, label) = labels::verdict(db);
                 let contention = labels::contention_summary(db);
                 view! { <td class=class>{label}<small>{contention}</small></td> }
             };
-            all.iter().map(cell).collect_view()
+            databases.iter().map(cell).collect_view()
         })
     };
     view! {
@@ -38,10 +44,10 @@ pub(crate) fn StepTable(player: Player) -> impl IntoView {
             <Tables title="Step by step">
                 <table class="metrics" data-role="interleaving">
                     <thead>
-                        <tr><th scope="col">"Step"</th>{head}</tr>
+                        <tr><th scope="col">"Step"</th>{headers}</tr>
                         <tr data-role="found"><th scope="row">"Verdict"</th>{verdicts}</tr>
                     </thead>
-                    <tbody>{lines}</tbody>
+                    <tbody>{rows}</tbody>
                 </table>
             </Tables>
         </section>
@@ -54,8 +60,12 @@ fn column_title(db: &DatabaseView) -> String {
 }
 
 /// Clicking a result seeks to that step.
-fn row(player: Player, all: &[DatabaseView], line: &AlignedStepView) -> impl IntoView + use<> {
-    let cells = line.cells.iter().zip(all).map(|(index, db)| {
+fn row(
+    player: Player,
+    databases: &[DatabaseView],
+    aligned_step: &AlignedStepView,
+) -> impl IntoView + use<> {
+    let cells = aligned_step.cells.iter().zip(databases).map(|(index, db)| {
         let Some(index) = *index else { return Either::Left(view! { <td></td> }) };
         let step = &db.steps[index];
         let ((class, label), at, seq) = (labels::step_result(step), step.at.0, step.seq);
@@ -71,7 +81,7 @@ fn row(player: Player, all: &[DatabaseView], line: &AlignedStepView) -> impl Int
     });
     view! {
         <tr data-role="step">
-            <th scope="row"><b>{line.session.to_string()}</b>" "<code>{line.step.text()}</code></th>
+            <th scope="row"><b>{aligned_step.session.to_string()}</b>" "<code>{aligned_step.step.text()}</code></th>
             {cells.collect_view()}
         </tr>
     }

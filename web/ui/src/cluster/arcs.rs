@@ -16,9 +16,10 @@ const MAX_TOKEN_TICKS: usize = 400;
 
 #[component]
 pub fn Arcs(player: Player, cluster: usize, layout: Memo<ClusterLayout>) -> impl IntoView {
-    let crowded = Memo::new(move |_| layout.with(|layout| layout.storage.len() > MAX_NODE_MARKS));
-    let names = Memo::new(move |_| {
-        if crowded.get() {
+    let too_many_nodes =
+        Memo::new(move |_| layout.with(|layout| layout.storage_ids.len() > MAX_NODE_MARKS));
+    let nodes = Memo::new(move |_| {
+        if too_many_nodes.get() {
             return Vec::new();
         }
         player.snapshot.with(|snapshot| node_summaries(snapshot, cluster))
@@ -40,32 +41,32 @@ pub fn Arcs(player: Player, cluster: usize, layout: Memo<ClusterLayout>) -> impl
                 cx=move || layout.with(|layout| format_px(layout.geometry.center.x))
                 cy=move || layout.with(|layout| format_px(layout.geometry.center.y))
                 r=move || layout.with(|layout| format_px(layout.geometry.radius))
-                style:stroke-width=move || layout.with(|layout| format_px(layout.geometry.band))
+                style:stroke-width=move || layout.with(|layout| format_px(layout.geometry.band_width))
             ></circle>
             {move || {
-                let names = names.get();
+                let nodes = nodes.get();
                 let selected_names = selected.get();
                 layout.with(|layout| {
                     let geometry = &layout.geometry;
-                    let (inner, outer) = (geometry.radius - geometry.band / 2.0, geometry.radius + geometry.band / 2.0);
-                    if crowded.get() {
+                    let (inner, outer) = (geometry.radius - geometry.band_width / 2.0, geometry.radius + geometry.band_width / 2.0);
+                    if too_many_nodes.get() {
                         return Either::Left(arcs_by_hue(&ring::bands_by_hue(&layout.slices, geometry.center, inner, outer)));
                     }
-                    let find_node = |id: u32| names.iter().find(|node| node.id == id);
-                    let any_selected = layout.storage.iter().any(|id| find_node(*id).is_some_and(|node| selected_names.contains(&node.name)));
-                    let arcs = layout.storage
+                    let find_node = |id: u32| nodes.iter().find(|node| node.id == id);
+                    let any_selected = layout.storage_ids.iter().any(|id| find_node(*id).is_some_and(|node| selected_names.contains(&node.name)));
+                    let arcs = layout.storage_ids
                         .iter()
                         .enumerate()
                         .map(|(owner, id)| {
                             let node = find_node(*id);
                             let name = node.map(|node| node.name.clone()).unwrap_or_default();
                             let down = node.is_some_and(|node| node.power == PowerState::Down);
-                            let faint = any_selected && !selected_names.contains(&name);
+                            let dimmed = any_selected && !selected_names.contains(&name);
                             let dense = layout.slices.len() > DENSE_SLICE_COUNT;
                             view! {
                                 <path
                                     class="arc"
-                                    class:faint=faint
+                                    class:faint=dimmed
                                     class:dense=dense
                                     class:down=down
                                     data-owner=name
@@ -82,7 +83,7 @@ pub fn Arcs(player: Player, cluster: usize, layout: Memo<ClusterLayout>) -> impl
                 d=move || {
                     layout.with(|layout| {
                         let geometry = &layout.geometry;
-                        let (inner, outer) = (geometry.radius - geometry.band / 2.0, geometry.radius + geometry.band / 2.0);
+                        let (inner, outer) = (geometry.radius - geometry.band_width / 2.0, geometry.radius + geometry.band_width / 2.0);
                         if layout.tokens.iter().map(Vec::len).sum::<usize>() > MAX_TOKEN_TICKS {
                             return String::new();
                         }
@@ -103,7 +104,9 @@ struct NodeSummary {
 
 fn node_summaries(snapshot: &Snapshot, cluster: usize) -> Vec<NodeSummary> {
     let members = snapshot.nodes.iter().filter(|node| node.cluster as usize == cluster);
-    members.map(|node| NodeSummary { id: node.id.0, name: node.name.clone(), power: node.power }).collect()
+    members
+        .map(|node| NodeSummary { id: node.id.0, name: node.name.clone(), power: node.power })
+        .collect()
 }
 
 /// One path per hue, for rings too large for one path per node.

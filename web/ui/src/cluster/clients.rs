@@ -13,9 +13,7 @@ use shardlab_layout::point::{Point, format_px};
 #[component]
 pub fn InnerNodes(player: Player, layout: Memo<ClusterLayout>, thumbnail: bool) -> impl IntoView {
     let client_group = Memo::new(move |_| {
-        layout.with(|layout| {
-            layout.client_group.as_ref().map(|(ids, _)| (ids[0], ids.len()))
-        })
+        layout.with(|layout| layout.client_group.as_ref().map(|(ids, _)| (ids[0], ids.len())))
     });
     view! {
         <g class="inside">
@@ -46,10 +44,10 @@ fn InnerMark(
     let name = Memo::new(move |_| {
         state.with(|state| state.as_ref().map(|node| node.name.clone()).unwrap_or_default())
     });
-    let controller = Memo::new(move |_| {
+    let is_controller = Memo::new(move |_| {
         state.with(|state| state.as_ref().is_some_and(|node| node.role == Role::Controller))
     });
-    let bounds = Memo::new(move |_| {
+    let center_and_radius = Memo::new(move |_| {
         layout.with(|layout| layout.marks.get(&id).map_or((Point::default(), 8.0), |mark| *mark))
     });
     let selected =
@@ -89,32 +87,32 @@ fn InnerMark(
                 format!("inner {status}{}", if selected.get() { " chosen" } else { "" })
             }
             data-node=move || name.get()
-            data-role=move || if controller.get() { "controller" } else { "client" }
+            data-role=move || if is_controller.get() { "controller" } else { "client" }
             role=(!thumbnail).then_some("button")
             tabindex=(!thumbnail).then_some("0")
             aria-label=move || (!thumbnail).then(description)
             aria-pressed=move || (!thumbnail).then(|| selected.get().to_string())
-            style:transform=move || format!("translate({}px,{}px)", format_px(bounds.get().0.x), format_px(bounds.get().0.y))
+            style:transform=move || format!("translate({}px,{}px)", format_px(center_and_radius.get().0.x), format_px(center_and_radius.get().0.y))
             on:click=on_click
             on:keydown=on_keydown
         >
             <title>{description}</title>
-            <circle class="node-halo" r=move || format_px(bounds.get().1 + 7.0)></circle>
+            <circle class="node-halo" r=move || format_px(center_and_radius.get().1 + 7.0)></circle>
             {move || {
-                let r = bounds.get().1;
-                if controller.get() {
-                    let (a, b) = (format_px(r), format_px(r * 0.62));
-                    Either::Left(view! { <path class="inner-shape" d=format!("M0 -{a}L{a} 0L0 {a}L-{a} 0Z")></path><path class="inner-mark" d=format!("M-{b} 0H{b}")></path> })
+                let r = center_and_radius.get().1;
+                if is_controller.get() {
+                    let (shape_extent, symbol_extent) = (format_px(r), format_px(r * 0.62));
+                    Either::Left(view! { <path class="inner-shape" d=format!("M0 -{shape_extent}L{shape_extent} 0L0 {shape_extent}L-{shape_extent} 0Z")></path><path class="inner-mark" d=format!("M-{symbol_extent} 0H{symbol_extent}")></path> })
                 } else {
-                    let (a, b) = (format_px(r * 0.86), format_px(r * 0.36));
+                    let (shape_extent, symbol_extent) = (format_px(r * 0.86), format_px(r * 0.36));
                     Either::Right(view! {
-                        <rect class="inner-shape" x=format!("-{a}") y=format!("-{a}") width=format_px(r * 1.72) height=format_px(r * 1.72) rx="3"></rect>
-                        <path class="inner-mark" d=format!("M-{b} -{b}L{b} 0L-{b} {b}")></path>
+                        <rect class="inner-shape" x=format!("-{shape_extent}") y=format!("-{shape_extent}") width=format_px(r * 1.72) height=format_px(r * 1.72) rx="3"></rect>
+                        <path class="inner-mark" d=format!("M-{symbol_extent} -{symbol_extent}L{symbol_extent} 0L-{symbol_extent} {symbol_extent}")></path>
                     })
                 }
             }}
             <Show when=move || !thumbnail && layout.with(|layout| layout.geometry.show_labels && (layout.is_replica_group || layout.geometry.radius > 96.0))>
-                <text class="inner-name" text-anchor="middle" y=move || format_px(bounds.get().1 + 14.0)>{label}</text>
+                <text class="inner-name" text-anchor="middle" y=move || format_px(center_and_radius.get().1 + 14.0)>{label}</text>
             </Show>
         </g>
     }

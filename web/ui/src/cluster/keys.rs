@@ -25,27 +25,29 @@ pub fn Keys(player: Player, cluster: usize, layout: Memo<ClusterLayout>) -> impl
         let keys = keys.get();
         layout.with(|layout| {
             let geometry = &layout.geometry;
-            let outer = geometry.radius - geometry.band / 2.0 - 3.0;
+            let outer = geometry.radius - geometry.band_width / 2.0 - 3.0;
             let length = (geometry.radius * 0.06).clamp(3.0, 9.0);
-            let modulo = layout.tokens.iter().all(Vec::is_empty);
+            let tokenless = layout.tokens.iter().all(Vec::is_empty);
             let mut paths = vec![String::new(); ring::HUES + 1];
             let mut unowned = String::new();
-            for (position, holder) in keys {
-                let owner = holder.and_then(|id| layout.storage.iter().position(|one| *one == id));
+            for (position, primary) in keys {
+                let owner = primary.and_then(|id| {
+                    layout.storage_ids.iter().position(|storage_id| *storage_id == id)
+                });
                 let key_angle = match owner {
-                    Some(owner) if modulo => angle_within_owner(layout, owner, position),
+                    Some(owner) if tokenless => angle_within_owner(layout, owner, position),
                     _ => ring_angle(position),
                 };
-                let (a, b) = (
+                let (start, end) = (
                     geometry.center.polar(key_angle, outer),
                     geometry.center.polar(key_angle, outer - length),
                 );
                 let stroke = format!(
                     "M{} {}L{} {}",
-                    format_px(a.x),
-                    format_px(a.y),
-                    format_px(b.x),
-                    format_px(b.y)
+                    format_px(start.x),
+                    format_px(start.y),
+                    format_px(end.x),
+                    format_px(end.y)
                 );
                 match owner {
                     Some(owner) => paths[owner % ring::HUES + 1].push_str(&stroke),

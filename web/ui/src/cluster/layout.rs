@@ -6,23 +6,23 @@ use leptos::prelude::*;
 
 use crate::player::Player;
 use crate::player::session::Role;
-use shardlab_layout::group;
-use shardlab_layout::place::{self, RingGeometry};
 use shardlab_layout::point::{Point, Rect, ring_angle};
+use shardlab_layout::replica_group;
 use shardlab_layout::ring::{self, RingSlice};
+use shardlab_layout::ring_layout::{self, RingGeometry};
 
 /// Depends only on topology and frame size, so ordinary traffic does not recompute it.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ClusterLayout {
-    /// Node positions are in the order of `storage`.
+    /// Node positions are in the order of `storage_ids`.
     pub geometry: RingGeometry,
     /// IDs of storage nodes or replicas.
-    pub storage: Vec<u32>,
+    pub storage_ids: Vec<u32>,
     /// ID and position of each client or controller that is drawn individually.
     pub inner_nodes: Vec<(u32, Point)>,
     /// IDs of the clients that are drawn as one symbol, and its position.
     pub client_group: Option<(Vec<u32>, Point)>,
-    /// Owners are indices into `storage`.
+    /// Owners are indices into `storage_ids`.
     pub slices: Vec<RingSlice>,
     /// Token positions per owner.
     pub tokens: Vec<Vec<u64>>,
@@ -35,12 +35,12 @@ pub struct ClusterLayout {
 
 #[derive(Clone, Debug, PartialEq)]
 struct Topology {
-    storage: Vec<u32>,
+    storage_ids: Vec<u32>,
     /// Fraction of the key space that each storage node owns, in parts per million.
     shares: Vec<u32>,
     /// ID and role of each controller and client.
-    others: Vec<(u32, Role)>,
-    /// Ring position and owner (an index into `storage`) of each token.
+    inner_roles: Vec<(u32, Role)>,
+    /// Ring position and owner (an index into `storage_ids`) of each token.
     tokens: Vec<(u64, usize)>,
     /// Owner and length of each run of consecutive partitions.
     partitions: Vec<(usize, u32)>,
@@ -71,30 +71,44 @@ impl ClusterLayout {
                     .filter(move |node| node.cluster as usize == cluster && node.role == role)
             };
             let is_replica_group = with_role(Role::Replica).next().is_some();
-            let holders = with_role(Role::Storage).chain(with_role(Role::Replica));
-            let storage: Vec<u32> = holders.map(|node| node.id.0).collect();
+            let data_nodes = with_role(Role::Storage).chain(with_role(Role::Replica));
+            let storage_ids: Vec<u32> = data_nodes.map(|node| node.id.0).collect();
             let state = snapshot.clusters.get(cluster);
-            // Tokens of nodes that are not in `storage` are skipped.
-            let indices: BTreeMap<u32, usize> = storage.iter().copied().zip(0..).collect();
+            // Tokens of nodes that are not in `storage_ids` are skipped.
+            let indices: BTreeMap<u32, usize> = storage_ids.iter().copied().zip(0..).collect();
             let index_of = |node: u32| indices.get(&node).copied();
             let tokens: Vec<(u64, usize)> = state.map_or_else(Vec::new, |state| {
-                state.points.iter().filter_map(|point| Some((point.position, index_of(point.node.0)?))).collect()
+                state
+                    .points
+                    .iter()
+                    .filter_map(|point| Some((point.position, index_of(point.node.0)?)))
+                    .collect()
             });
             let partitions: Vec<(usize, u32)> = state.map_or_else(Vec::new, |state| {
-                let known =
-                    state.slot_runs.iter().filter_map(|one| Some((index_of(one.0.0)?, one.1)));
-                known.collect()
+                let runs =
+                    state.slot_runs.iter().filter_map(|run| Some((index_of(run.0.0)?, run.1)));
+                runs.collect()
             });
             let shares = with_role(Role::Storage).map(|node| node.share).collect();
             let single_token =
                 state.is_some_and(|state| state.vnodes == 1 && !state.points.is_empty());
-            let others = with_role(Role::Controller)
+            let inner_roles = with_role(Role::Controller)
                 .chain(with_role(Role::Client))
                 .map(|node| (node.id.0, node.role))
                 .collect();
-            Topology { storage, shares, others, tokens, partitions, single_token, is_replica_group }
+            Topology {
+                storage_ids,
+                shares,
+                inner_roles,
+                tokens,
+                partitions,
+                single_token,
+                is_replica_group,
+            }
         });
-        Memo::new(move |_| topology.with(|topology| Self::compute(topology, frame.get(), thumbnail)))
+        Memo::new(move |_| {
+            topology.with(|topology| Self::compute(topology, frame.get(), thumbnail))
+        })
     }
 
     fn compute(topology: &Topology, frame: Rect, thumbnail: bool) -> Self {
@@ -104,72 +118,80 @@ impl ClusterLayout {
             _ => ring::token_slices(&topology.tokens),
         };
         // On a token ring, the tokens already mark the boundaries.
-        let to_position =
-            |angle: f64| (angle / std::f64::consts::TAU * u64::MAX as f64) as u64;
+        let to_position = |angle: f64| (angle / std::f64::consts::TAU * u64::MAX as f64) as u64;
         let boundaries = if topology.partitions.is_empty() || !topology.tokens.is_empty() {
             Vec::new()
         } else {
             slices.iter().map(|slice| to_position(slice.start)).collect()
         };
-        let title = match thumbnail {
+        let title_height = match thumbnail {
             true => 0.0,
             false if frame.height < COMPACT_HEIGHT => 22.0,
             false => TITLE_HEIGHT,
         };
         let geometry = if topology.is_replica_group {
-            let (above, _) =
-                group::split_frame(frame, if thumbnail { 0 } else { topology.storage.len() });
-            let frame = if thumbnail { frame } else { above };
-            group::fit(frame, title, topology.storage.len(), !thumbnail, !topology.others.is_empty())
-        } else {
-            let even = || ring::even_angles(topology.storage.len());
-            place::fit(
+            let (drawing_frame, _) = replica_group::split_frame(
                 frame,
-                title,
+                if thumbnail { 0 } else { topology.storage_ids.len() },
+            );
+            let frame = if thumbnail { frame } else { drawing_frame };
+            replica_group::fit(
+                frame,
+                title_height,
+                topology.storage_ids.len(),
+                !thumbnail,
+                !topology.inner_roles.is_empty(),
+            )
+        } else {
+            let even = || ring::even_angles(topology.storage_ids.len());
+            ring_layout::fit(
+                frame,
+                title_height,
                 &if topology.single_token { token_angles(topology) } else { even() },
             )
         };
         let mut marks: BTreeMap<u32, (Point, f64)> = BTreeMap::new();
-        for (id, spot) in topology.storage.iter().zip(&geometry.nodes) {
-            marks.insert(*id, (spot.at, geometry.node_radius));
+        for (id, position) in topology.storage_ids.iter().zip(&geometry.nodes) {
+            marks.insert(*id, (position.center, geometry.node_radius));
         }
         let clients: Vec<u32> = topology
-            .others
+            .inner_roles
             .iter()
             .filter(|(_, role)| *role == Role::Client)
             .map(|(id, _)| *id)
             .collect();
-        let crowded = clients.len() > MAX_CLIENT_MARKS;
+        let group_clients = clients.len() > MAX_CLIENT_MARKS;
         let ungrouped: Vec<u32> = topology
-            .others
+            .inner_roles
             .iter()
-            .filter(|(_, role)| *role != Role::Client || !crowded)
+            .filter(|(_, role)| *role != Role::Client || !group_clients)
             .map(|(id, _)| *id)
             .collect();
-        let count = ungrouped.len() + usize::from(crowded);
+        let count = ungrouped.len() + usize::from(group_clients);
         let positions = if topology.is_replica_group {
             let height = (geometry.center.y - geometry.top) * 2.0;
-            group::client_positions(Rect { y: geometry.top, height, ..frame }, 0.0, count)
+            replica_group::client_positions(Rect { y: geometry.top, height, ..frame }, 0.0, count)
         } else {
-            place::inner_positions(geometry.center, geometry.radius, count)
+            ring_layout::inner_positions(geometry.center, geometry.radius, count)
         };
-        let inner = (geometry.node_radius * 0.72).min(geometry.radius * 0.2);
+        let inner_radius = (geometry.node_radius * 0.72).min(geometry.radius * 0.2);
         let inner_nodes: Vec<(u32, Point)> =
             ungrouped.iter().copied().zip(positions.iter().copied()).collect();
-        marks.extend(inner_nodes.iter().map(|(id, at)| (*id, (*at, inner))));
-        let client_group = crowded.then(|| {
-            let at = positions.last().copied().unwrap_or(geometry.center);
-            marks.extend(clients.iter().map(|id| (*id, (at, inner))));
-            (clients, at)
+        marks.extend(inner_nodes.iter().map(|(id, center)| (*id, (*center, inner_radius))));
+        let client_group = group_clients.then(|| {
+            let center = positions.last().copied().unwrap_or(geometry.center);
+            marks.extend(clients.iter().map(|id| (*id, (center, inner_radius))));
+            (clients, center)
         });
-        let mut tokens = vec![Vec::new(); topology.storage.len()];
+        let mut tokens = vec![Vec::new(); topology.storage_ids.len()];
         for &(position, owner) in &topology.tokens {
             tokens[owner].push(position);
         }
-        let (storage, is_replica_group) = (topology.storage.clone(), topology.is_replica_group);
+        let (storage_ids, is_replica_group) =
+            (topology.storage_ids.clone(), topology.is_replica_group);
         Self {
             geometry,
-            storage,
+            storage_ids,
             inner_nodes,
             client_group,
             slices,
@@ -180,17 +202,20 @@ impl ClusterLayout {
         }
     }
 
-    /// One-based palette index; 0 for a node that is not in `storage`.
+    /// One-based palette index; 0 for a node that is not in `storage_ids`.
     #[must_use]
     pub fn hue(&self, id: u32) -> usize {
-        self.storage.iter().position(|one| *one == id).map_or(0, |index| index % ring::HUES + 1)
+        self.storage_ids
+            .iter()
+            .position(|storage_id| *storage_id == id)
+            .map_or(0, |index| index % ring::HUES + 1)
     }
 }
 
 /// Places each single-token node at its token.
 fn token_angles(topology: &Topology) -> Vec<f64> {
-    let even = ring::even_angles(topology.storage.len());
-    (0..topology.storage.len())
+    let even = ring::even_angles(topology.storage_ids.len());
+    (0..topology.storage_ids.len())
         .map(|owner| {
             topology
                 .tokens

@@ -10,9 +10,9 @@ use super::pointer_position;
 use crate::player::session::{NodeSnapshot, Snapshot};
 use crate::player::{Player, SelectedItem};
 use crate::views::display;
-use crate::widgets::keys::navigate;
+use crate::widgets::keyboard::navigate;
 use shardlab_layout::point::format_px;
-use shardlab_layout::{ring, survey};
+use shardlab_layout::{placement_analysis, ring};
 
 /// Larger clusters are drawn as bars.
 pub const MAX_NODE_MARKS: usize = 150;
@@ -26,7 +26,7 @@ pub fn LoadBars(player: Player, layout: Memo<ClusterLayout>, thumbnail: bool) ->
     // Throttled: load bars may lag slightly.
     let bars = Memo::new(move |_| {
         player.throttled_revision.track();
-        let ids = layout.with(|layout| layout.storage.clone());
+        let ids = layout.with(|layout| layout.storage_ids.clone());
         player.snapshot.with_untracked(|snapshot| {
             let nodes: Vec<&NodeSnapshot> =
                 ids.iter().filter_map(|id| node(snapshot, *id)).collect();
@@ -40,62 +40,67 @@ pub fn LoadBars(player: Player, layout: Memo<ClusterLayout>, thumbnail: bool) ->
     let paths = Memo::new(move |_| {
         layout.with(|layout| {
             bars.with(|bars| {
-                STATUS_CLASSES.map(|status| bars_path(layout, bars, |at| bars[at].0 == status))
+                STATUS_CLASSES
+                    .map(|status| bars_path(layout, bars, |index| bars[index].0 == status))
             })
         })
     });
     let width = move || {
         layout.with(|layout| {
-            let spacing = layout.geometry.radius * TAU / layout.storage.len().max(1) as f64;
+            let spacing = layout.geometry.radius * TAU / layout.storage_ids.len().max(1) as f64;
             format_px((spacing * 0.75).clamp(0.6, 5.0))
         })
     };
     let selected = Memo::new(move |_| {
-        let names = player.selection.get();
+        let selection = player.selection.get();
         let is_selected = |node: &NodeSnapshot| {
-            names.iter().any(|one| *one == SelectedItem::Node(node.name.clone()))
+            selection.iter().any(|item| *item == SelectedItem::Node(node.name.clone()))
         };
         layout.with(|layout| {
             player.snapshot.with_untracked(|snapshot| {
-                let mut all = layout.storage.iter().map(|id| node(snapshot, *id));
-                all.position(|node| node.is_some_and(is_selected))
+                let mut nodes = layout.storage_ids.iter().map(|id| node(snapshot, *id));
+                nodes.position(|node| node.is_some_and(is_selected))
             })
         })
     });
-    let name_at = move |at: usize| {
-        let id = layout.with_untracked(|layout| layout.storage.get(at).copied())?;
+    let name_at = move |index: usize| {
+        let id = layout.with_untracked(|layout| layout.storage_ids.get(index).copied())?;
         player.snapshot.with_untracked(|snapshot| Some(node(snapshot, id)?.name.clone()))
     };
-    let select = move |at: usize, extend: bool| {
-        if let Some(name) = name_at(at) {
+    let select = move |index: usize, extend: bool| {
+        if let Some(name) = name_at(index) {
             player.select(SelectedItem::Node(name), extend);
         }
     };
     let on_click = move |event: MouseEvent| {
         event.stop_propagation();
-        let Some(at) = pointer_position(&event) else { return };
+        let Some(pointer) = pointer_position(&event) else { return };
         let nearest = layout.with_untracked(|layout| {
-            let pointer_angle = survey::turn_fraction(at, layout.geometry.center) * TAU;
+            let pointer_angle =
+                placement_analysis::circle_fraction(pointer, layout.geometry.center) * TAU;
             let distance = |angle: f64| {
                 ((angle - pointer_angle).rem_euclid(TAU))
                     .min((pointer_angle - angle).rem_euclid(TAU))
             };
-            let distances = layout.geometry.nodes.iter().map(|spot| distance(spot.angle)).enumerate();
-            distances.min_by(|one, other| one.1.total_cmp(&other.1)).map(|(at, _)| at)
+            let distances =
+                layout.geometry.nodes.iter().map(|placement| distance(placement.angle)).enumerate();
+            distances.min_by(|a, b| a.1.total_cmp(&b.1)).map(|(index, _)| index)
         });
         if let Some(nearest) = nearest {
             select(nearest, event.shift_key() || event.ctrl_key() || event.meta_key());
         }
     };
     let on_keydown = move |event: KeyboardEvent| {
-        let count = layout.with_untracked(|layout| layout.storage.len());
-        if let Some(at) = navigate(&event, selected.get_untracked(), count) {
-            select(at, false);
+        let count = layout.with_untracked(|layout| layout.storage_ids.len());
+        if let Some(index) = navigate(&event, selected.get_untracked(), count) {
+            select(index, false);
         }
     };
     let description = move || {
         player.throttled_revision.track();
-        let id = selected.get().and_then(|at| layout.with(|layout| layout.storage.get(at).copied()));
+        let id = selected
+            .get()
+            .and_then(|index| layout.with(|layout| layout.storage_ids.get(index).copied()));
         let description = id.and_then(|id| {
             player
                 .snapshot
@@ -104,43 +109,44 @@ pub fn LoadBars(player: Player, layout: Memo<ClusterLayout>, thumbnail: bool) ->
         description.unwrap_or_else(|| "no node selected".to_owned())
     };
     let selection_path = move || {
-        let at = selected.get()?;
+        let index = selected.get()?;
         layout.with(|layout| {
-            let (center, spot) = (layout.geometry.center, layout.geometry.nodes.get(at)?);
-            let (a, b) = (
-                center.polar(spot.angle, layout.geometry.radius - layout.geometry.band),
-                center.polar(spot.angle, outer_radius(layout)),
+            let (center, placement) = (layout.geometry.center, layout.geometry.nodes.get(index)?);
+            let (start, end) = (
+                center.polar(placement.angle, layout.geometry.radius - layout.geometry.band_width),
+                center.polar(placement.angle, outer_radius(layout)),
             );
             Some(format!(
                 "M{} {}L{} {}",
-                format_px(a.x),
-                format_px(a.y),
-                format_px(b.x),
-                format_px(b.y)
+                format_px(start.x),
+                format_px(start.y),
+                format_px(end.x),
+                format_px(end.y)
             ))
         })
     };
     let label = move || {
-        let at = selected.get()?;
+        let index = selected.get()?;
         let position = layout.with(|layout| {
             Some(
-                layout.geometry
+                layout
+                    .geometry
                     .center
-                    .polar(layout.geometry.nodes.get(at)?.angle, layout.geometry.radius * 0.78),
+                    .polar(layout.geometry.nodes.get(index)?.angle, layout.geometry.radius * 0.78),
             )
         })?;
-        let name = name_at(at).map(|name| display::short_name(&name).to_owned());
+        let name = name_at(index).map(|name| display::short_name(&name).to_owned());
         Some(
             view! { <text class="node-name" text-anchor="middle" dy="0.36em" x=format_px(position.x) y=format_px(position.y)>{name}</text> },
         )
     };
     view! {
-        <g class="crowd" data-role="crowd" data-count=move || layout.with(|layout| layout.storage.len().to_string())>
+        <g class="crowd" data-role="crowd" data-count=move || layout.with(|layout| layout.storage_ids.len().to_string())>
             {STATUS_CLASSES
                 .into_iter()
                 .enumerate()
-                .map(|(at, status)| view! {
-                    <path class=format!("crowd-bars {status}") d=move || paths.with(|paths| paths[at].clone()) stroke-width=width></path>
+                .map(|(index, status)| view! {
+                    <path class=format!("crowd-bars {status}") d=move || paths.with(|paths| paths[index].clone()) stroke-width=width></path>
                 })
                 .collect_view()}
             <path class="crowd-chosen" d=selection_path></path>
@@ -152,13 +158,13 @@ pub fn LoadBars(player: Player, layout: Memo<ClusterLayout>, thumbnail: bool) ->
                     tabindex="0"
                     aria-label="Nodes"
                     aria-valuemin="1"
-                    aria-valuemax=move || layout.with(|layout| layout.storage.len().to_string())
-                    aria-valuenow=move || selected.get().map_or(0, |at| at + 1).to_string()
+                    aria-valuemax=move || layout.with(|layout| layout.storage_ids.len().to_string())
+                    aria-valuenow=move || selected.get().map_or(0, |index| index + 1).to_string()
                     aria-valuetext=description
                     cx=move || layout.with(|layout| format_px(layout.geometry.center.x))
                     cy=move || layout.with(|layout| format_px(layout.geometry.center.y))
                     r=move || layout.with(|layout| format_px((layout.geometry.radius + outer_radius(layout)) / 2.0))
-                    stroke-width=move || layout.with(|layout| format_px((outer_radius(layout) - layout.geometry.radius + layout.geometry.band).max(24.0)))
+                    stroke-width=move || layout.with(|layout| format_px((outer_radius(layout) - layout.geometry.radius + layout.geometry.band_width).max(24.0)))
                     on:click=on_click
                     on:keydown=on_keydown
                 ></circle>
@@ -174,9 +180,9 @@ fn node(snapshot: &Snapshot, id: u32) -> Option<&NodeSnapshot> {
 
 /// Distance from the center to the tip of the longest bar.
 fn outer_radius(layout: &ClusterLayout) -> f64 {
-    let spot = layout.geometry.nodes.first();
-    spot.map_or(layout.geometry.radius, |spot| {
-        layout.geometry.center.distance(spot.at) + layout.geometry.node_radius
+    let placement = layout.geometry.nodes.first();
+    placement.map_or(layout.geometry.radius, |placement| {
+        layout.geometry.center.distance(placement.center) + layout.geometry.node_radius
     })
 }
 
@@ -187,19 +193,24 @@ fn bars_path(
     bars: &[(&str, u64)],
     include: impl Fn(usize) -> bool,
 ) -> String {
-    let start = layout.geometry.radius + layout.geometry.band / 2.0 + 3.0;
+    let start = layout.geometry.radius + layout.geometry.band_width / 2.0 + 3.0;
     let max_length = (outer_radius(layout) - start).max(4.0);
     let mut path = String::new();
-    for (at, spot) in
-        layout.geometry.nodes.iter().enumerate().take(bars.len()).filter(|(at, _)| include(*at))
+    for (index, placement) in layout
+        .geometry
+        .nodes
+        .iter()
+        .enumerate()
+        .take(bars.len())
+        .filter(|(index, _)| include(*index))
     {
-        let (status, steps) = bars[at];
+        let (status, level) = bars[index];
         let fraction =
-            if matches!(status, "good" | "rest") { steps as f64 / BAR_LEVELS as f64 } else { 1.0 };
+            if matches!(status, "good" | "rest") { level as f64 / BAR_LEVELS as f64 } else { 1.0 };
         ring::push_spoke(
             &mut path,
             layout.geometry.center,
-            spot.angle,
+            placement.angle,
             start,
             start + max_length * fraction.max(0.08),
         );

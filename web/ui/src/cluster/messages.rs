@@ -32,7 +32,8 @@ pub fn MessageMarks(
         player.snapshot.with(|snapshot| {
             layout.with(|layout| {
                 let in_cluster = |message: &&InFlightMessageView| {
-                    layout.marks.contains_key(&message.from.0) && layout.marks.contains_key(&message.to.0)
+                    layout.marks.contains_key(&message.from.0)
+                        && layout.marks.contains_key(&message.to.0)
                 };
                 if snapshot.in_flight.iter().filter(in_cluster).count() > MAX_MESSAGE_MARKS {
                     return Vec::new();
@@ -43,7 +44,7 @@ pub fn MessageMarks(
                     .in_flight
                     .iter()
                     .filter(in_cluster)
-                    .filter(|it| keys.insert(message_key(it)));
+                    .filter(|message| keys.insert(message_key(message)));
                 distinct.cloned().collect::<Vec<_>>()
             })
         })
@@ -76,15 +77,17 @@ fn MessageMark(
     let (sent_at, due) = (message.sent_at.0, message.due.0);
     let chord = Memo::new(move |_| {
         layout.with(|layout| match (layout.marks.get(&from), layout.marks.get(&to)) {
-            (Some(a), Some(b)) => Chord::between(a.0, a.1, b.0, b.1, 3.0),
+            (Some(source), Some(target)) => {
+                Chord::between(source.0, source.1, target.0, target.1, 3.0)
+            }
             _ => Chord::default(),
         })
     });
-    let form = message.class;
+    let message_class = message.class;
     // Shrink messages along with the nodes so that they do not cover the names.
     let radius = move || {
-        let scale =
-            layout.with(|layout| (layout.geometry.node_radius / FULL_SIZE_NODE_RADIUS).clamp(0.6, 1.0));
+        let scale = layout
+            .with(|layout| (layout.geometry.node_radius / FULL_SIZE_NODE_RADIUS).clamp(0.6, 1.0));
         message_radius(u64::from(message.bytes)) * scale
     };
     let selected = Memo::new(move |_| player.is_selected(&SelectedItem::Message(seq)));
@@ -108,11 +111,14 @@ fn MessageMark(
         }
     };
     let translation = move || {
-        let at = chord.get().at(progress(sent_at, due, player.render_time()));
-        format!("translate({},{})", format_px(at.x), format_px(at.y))
+        let position = chord.get().at(progress(sent_at, due, player.render_time()));
+        format!("translate({},{})", format_px(position.x), format_px(position.y))
     };
     let rotation = move || {
-        if matches!(form, MessageClass::Response | MessageClass::Request | MessageClass::Accept) {
+        if matches!(
+            message_class,
+            MessageClass::Response | MessageClass::Request | MessageClass::Accept
+        ) {
             format!("rotate({})", format_px(chord.get().angle_degrees()))
         } else {
             String::new()
@@ -120,7 +126,7 @@ fn MessageMark(
     };
     view! {
         <g
-            class=format!("flight {}", form.name())
+            class=format!("flight {}", message_class.css_class())
             class:chosen=move || selected.get()
             data-flight=seq
             data-kind=message.kind
@@ -134,7 +140,7 @@ fn MessageMark(
         >
             <title>{title}</title>
             <circle class="flight-reach" r="12"></circle>
-            <path class="flight-shape" d=move || glyph_path(form, radius()) transform=rotation></path>
+            <path class="flight-shape" d=move || glyph_path(message_class, radius()) transform=rotation></path>
         </g>
     }
 }

@@ -35,12 +35,12 @@ pub type RingOverlay = fn(Player, usize, Memo<ClusterLayout>) -> AnyView;
 /// Draws each of a lab's clusters as a ring.
 #[must_use]
 pub fn ring_layers(ctx: StageContext, overlay: RingOverlay) -> StageLayers {
-    let StageContext { player, small, clusters, .. } = ctx;
+    let StageContext { player, thumbnail, clusters, .. } = ctx;
     StageLayers {
         background: trail_canvases(ctx).into_any(),
         drawing: view! {
             <For each=move || clusters.get() key=|cluster| *cluster let:cluster>
-                <RingView player=player cluster=cluster frame=ctx.frame(cluster) thumbnail=small overlay=overlay />
+                <RingView player=player cluster=cluster frame=ctx.frame(cluster) thumbnail=thumbnail overlay=overlay />
             </For>
         }.into_any(),
         ..StageLayers::default()
@@ -48,10 +48,10 @@ pub fn ring_layers(ctx: StageContext, overlay: RingOverlay) -> StageLayers {
 }
 
 pub fn trail_canvases(ctx: StageContext) -> impl IntoView {
-    let StageContext { player, small, clusters, .. } = ctx;
+    let StageContext { player, thumbnail, clusters, .. } = ctx;
     view! {
         <For each=move || clusters.get() key=|cluster| *cluster let:cluster>
-            <TrailCanvas player=player cluster=cluster frame=ctx.frame(cluster) thumbnail=small />
+            <TrailCanvas player=player cluster=cluster frame=ctx.frame(cluster) thumbnail=thumbnail />
         </For>
     }
 }
@@ -77,8 +77,12 @@ pub fn RingView(
 ) -> impl IntoView {
     let layout = ClusterLayout::watch(player, cluster, frame, thumbnail);
     let title = player.watch_snapshot(move |snapshot| {
-        snapshot.clusters.get(cluster).map(|state| {
-            RingTitle { name: state.name.clone(), strategy: state.strategy.clone(), vnodes: state.vnodes, replicas: state.replicas, activity: state.activity.clone() }
+        snapshot.clusters.get(cluster).map(|state| RingTitle {
+            name: state.name.clone(),
+            strategy: state.strategy.clone(),
+            vnodes: state.vnodes,
+            replicas: state.replicas,
+            activity: state.activity.clone(),
         })
     });
     let key_counts = player.watch_snapshot(move |snapshot| {
@@ -87,22 +91,31 @@ pub fn RingView(
             .get(cluster)
             .map(|state| (state.keys, state.moved, state.unavailable, state.lost))
     });
-    let low = Memo::new(move |_| frame.get().height < COMPACT_HEIGHT);
+    let compact = Memo::new(move |_| frame.get().height < COMPACT_HEIGHT);
     let narrow = Memo::new(move |_| frame.get().width < 300.0);
     let caption = move || {
-        title.get().map_or_else(String::new, |RingTitle { name, strategy, vnodes, replicas, activity }| {
-            let points = if vnodes > 1 { format!(", {vnodes} vnodes") } else { String::new() };
-            let copies = if replicas > 1 { format!(", {replicas} replicas") } else { String::new() };
-            let named = !name.is_empty() && name != strategy;
-            let kind = if named { format!("{name} · {strategy}") } else { strategy.clone() };
-            // Reserve space for the activity label.
-            let max_chars = (frame.get().width / CHAR_WIDTH) as usize;
-            let max_chars =
-                max_chars.saturating_sub(activity.map_or(0, |activity| activity.len() + 2));
-            let fits = |caption: &String| caption.len() <= max_chars;
-            let short = if name.is_empty() { strategy } else { name };
-            [format!("{kind}{points}{copies}"), kind].into_iter().find(fits).unwrap_or(short)
-        })
+        title.get().map_or_else(
+            String::new,
+            |RingTitle { name, strategy, vnodes, replicas, activity }| {
+                let vnode_suffix =
+                    if vnodes > 1 { format!(", {vnodes} vnodes") } else { String::new() };
+                let replica_suffix =
+                    if replicas > 1 { format!(", {replicas} replicas") } else { String::new() };
+                let named = !name.is_empty() && name != strategy;
+                let heading =
+                    if named { format!("{name} · {strategy}") } else { strategy.clone() };
+                // Reserve space for the activity label.
+                let max_chars = (frame.get().width / CHAR_WIDTH) as usize;
+                let max_chars =
+                    max_chars.saturating_sub(activity.map_or(0, |activity| activity.len() + 2));
+                let fits = |caption: &String| caption.len() <= max_chars;
+                let short = if name.is_empty() { strategy } else { name };
+                [format!("{heading}{vnode_suffix}{replica_suffix}"), heading]
+                    .into_iter()
+                    .find(fits)
+                    .unwrap_or(short)
+            },
+        )
     };
     let activity = move || title.get().and_then(|title| title.activity);
     let subtitle = move || {
@@ -123,17 +136,23 @@ pub fn RingView(
         }
         parts
     };
-    let crowded =
-        Memo::new(move |_| layout.with(|layout| layout.storage.len() > load_bars::MAX_NODE_MARKS));
-    let individual_nodes =
-        move || if crowded.get() { Vec::new() } else { layout.with(|layout| layout.storage.clone()) };
+    let use_load_bars = Memo::new(move |_| {
+        layout.with(|layout| layout.storage_ids.len() > load_bars::MAX_NODE_MARKS)
+    });
+    let individual_nodes = move || {
+        if use_load_bars.get() {
+            Vec::new()
+        } else {
+            layout.with(|layout| layout.storage_ids.clone())
+        }
+    };
     view! {
         <g class="ring" data-role="ring" data-cluster=move || title.get().map(|title| title.name)>
             <Show when=move || !thumbnail>
                 <text
                     class="ring-title"
                     x=move || format_px(layout.read().geometry.center.x)
-                    y=move || format_px(layout.read().geometry.top - if low.get() { 8.0 } else { 28.0 })
+                    y=move || format_px(layout.read().geometry.top - if compact.get() { 8.0 } else { 28.0 })
                     text-anchor="middle"
                 >
                     {caption}
@@ -143,7 +162,7 @@ pub fn RingView(
                 </text>
                 <text
                     class="ring-second"
-                    display=move || low.get().then_some("none")
+                    display=move || compact.get().then_some("none")
                     x=move || format_px(layout.read().geometry.center.x)
                     y=move || format_px(layout.read().geometry.top - 10.0)
                     text-anchor="middle"
@@ -157,7 +176,7 @@ pub fn RingView(
             <Show when=move || !thumbnail>{overlay(player, cluster, layout)}</Show>
             <partitions::PartitionLines player=player layout=layout />
             <clients::InnerNodes player=player layout=layout thumbnail=thumbnail />
-            <Show when=move || crowded.get()><load_bars::LoadBars player=player layout=layout thumbnail=thumbnail /></Show>
+            <Show when=move || use_load_bars.get()><load_bars::LoadBars player=player layout=layout thumbnail=thumbnail /></Show>
             <For each=individual_nodes key=|id| *id let:id>
                 <node::NodeMark player=player layout=layout id=id thumbnail=thumbnail />
             </For>

@@ -14,7 +14,12 @@ use shardlab_layout::ring;
 use shardlab_layout::unit;
 
 #[component]
-pub fn NodeMark(player: Player, layout: Memo<ClusterLayout>, id: u32, thumbnail: bool) -> impl IntoView {
+pub fn NodeMark(
+    player: Player,
+    layout: Memo<ClusterLayout>,
+    id: u32,
+    thumbnail: bool,
+) -> impl IntoView {
     let state = player.watch_snapshot(move |snapshot| {
         snapshot.nodes.iter().find(|node| node.id.0 == id).cloned()
     });
@@ -38,9 +43,10 @@ pub fn NodeMark(player: Player, layout: Memo<ClusterLayout>, id: u32, thumbnail:
         move || state.with(|state| state.as_ref().map(display::describe_node).unwrap_or_default());
     let position = Memo::new(move |_| {
         layout.with(|layout| {
-            layout.storage
+            layout
+                .storage_ids
                 .iter()
-                .position(|one| *one == id)
+                .position(|storage_id| *storage_id == id)
                 .and_then(|index| layout.geometry.nodes.get(index).copied())
         })
     });
@@ -51,7 +57,8 @@ pub fn NodeMark(player: Player, layout: Memo<ClusterLayout>, id: u32, thumbnail:
         };
         name.with(size)
     });
-    let show_labels = Memo::new(move |_| !thumbnail && layout.with(|layout| layout.geometry.show_labels));
+    let show_labels =
+        Memo::new(move |_| !thumbnail && layout.with(|layout| layout.geometry.show_labels));
     let hue = Memo::new(move |_| layout.with(|layout| layout.hue(id)));
     let selected =
         Memo::new(move |_| name.with(|name| player.is_selected(&SelectedItem::Node(name.clone()))));
@@ -69,36 +76,36 @@ pub fn NodeMark(player: Player, layout: Memo<ClusterLayout>, id: u32, thumbnail:
         }
     };
     let class = move || {
-        let outside = state.with(|state| {
+        let is_non_member = state.with(|state| {
             state.as_ref().is_some_and(|node| node.member_status == MemberStatus::NonMember)
         });
         format!(
             "node {}{}{}",
             node_text(display::status_class),
             if selected.get() { " chosen" } else { "" },
-            if outside { " outside" } else { "" }
+            if is_non_member { " outside" } else { "" }
         )
     };
-    let load = move || {
+    let load_arc = move || {
         let max = max_keys.get().max(1) as f64;
         let keys = state.with(|state| state.as_ref().map_or(0, |node| node.keys)) as f64;
         let mut path = String::new();
-        let sweep = (keys / max).clamp(0.0, 1.0) * std::f64::consts::TAU;
-        if sweep > 0.01 {
+        let arc_angle = (keys / max).clamp(0.0, 1.0) * std::f64::consts::TAU;
+        if arc_angle > 0.01 {
             ring::push_sector(
                 &mut path,
                 Point::default(),
                 radius.get() + 2.0,
                 radius.get() + 5.0,
                 0.0,
-                sweep,
+                arc_angle,
             );
         }
         path
     };
-    let offset = move || {
+    let label_offset = move || {
         position.get().map_or_else(Point::default, |position| {
-            Point::new(position.label.x - position.at.x, position.label.y - position.at.y)
+            Point::new(position.label.x - position.center.x, position.label.y - position.center.y)
         })
     };
     let annotations = move || {
@@ -120,7 +127,7 @@ pub fn NodeMark(player: Player, layout: Memo<ClusterLayout>, id: u32, thumbnail:
             tabindex=(!thumbnail).then_some("0")
             aria-pressed=move || (!thumbnail).then(|| selected.get().to_string())
             style:transform=move || {
-                position.get().map_or_else(String::new, |position| format!("translate({}px,{}px)", format_px(position.at.x), format_px(position.at.y)))
+                position.get().map_or_else(String::new, |position| format!("translate({}px,{}px)", format_px(position.center.x), format_px(position.center.y)))
             }
             style=("--hue", move || format!("var(--node-{})", hue.get().max(1)))
             on:click=on_click
@@ -129,7 +136,7 @@ pub fn NodeMark(player: Player, layout: Memo<ClusterLayout>, id: u32, thumbnail:
             <title>{description}</title>
             <circle class="node-halo" r=move || format_px(radius.get() + 9.0)></circle>
             <circle class="node-disk" r=move || format_px(radius.get())></circle>
-            <path class="node-load" d=load></path>
+            <path class="node-load" d=load_arc></path>
             <text class="node-name" text-anchor="middle" dy="0.36em" style:font-size=move || format!("{}px", format_px(font_size.get().unwrap_or_default()))>
                 {move || font_size.get().map(|_| name.with(|name| display::short_name(name).to_owned()))}
             </text>
@@ -139,17 +146,17 @@ pub fn NodeMark(player: Player, layout: Memo<ClusterLayout>, id: u32, thumbnail:
                 <text
                     class="node-figure"
                     text-anchor=anchor
-                    x=move || format_px(offset().x)
-                    y=move || format_px(offset().y)
+                    x=move || format_px(label_offset().x)
+                    y=move || format_px(label_offset().y)
                 >
                     <tspan>{move || state.with(|state| state.as_ref().map(|node| unit::format_value(node.keys as f64, "keys")))}</tspan>
-                    <tspan class="node-doing" class:node-ails=move || node_text(display::status_symbol) == "!" x=move || format_px(offset().x) dy="1.25em">
+                    <tspan class="node-doing" class:node-ails=move || node_text(display::status_symbol) == "!" x=move || format_px(label_offset().x) dy="1.25em">
                         {move || {
                             let status = node_text(display::status_label);
-                            let signs = annotations();
+                            let annotation_text = annotations();
                             let serving = state.with(|state| state.as_ref().is_some_and(display::is_serving));
-                            if serving && !signs.is_empty() {
-                                signs
+                            if serving && !annotation_text.is_empty() {
+                                annotation_text
                             } else if serving {
                                 state.with(|state| state.as_ref().map(|node| format!("owns {}", unit::percent(f64::from(node.share) / 1e6))).unwrap_or_default())
                             } else {

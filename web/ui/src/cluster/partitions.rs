@@ -28,13 +28,13 @@ pub fn PartitionLines(player: Player, layout: Memo<ClusterLayout>) -> impl IntoV
                         right =
                             layout.marks.keys().copied().filter(|id| !left.contains(id)).collect();
                     }
-                    for &one in &left {
-                        for &other in &right {
-                            if one != other
-                                && layout.marks.contains_key(&one)
-                                && layout.marks.contains_key(&other)
+                    for &from in &left {
+                        for &to in &right {
+                            if from != to
+                                && layout.marks.contains_key(&from)
+                                && layout.marks.contains_key(&to)
                             {
-                                pairs.push((one, other, partition.one_way));
+                                pairs.push((from, to, partition.one_way));
                             }
                         }
                     }
@@ -52,8 +52,8 @@ pub fn PartitionLines(player: Player, layout: Memo<ClusterLayout>) -> impl IntoV
                     .into_iter()
                     .filter_map(|(from, to, one_way)| {
                         layout.with(|layout| {
-                            let (a, b) = (layout.marks.get(&from)?, layout.marks.get(&to)?);
-                            let chord = Chord::between(a.0, a.1 + 6.0, b.0, b.1 + 6.0, 0.0);
+                            let (source, target) = (layout.marks.get(&from)?, layout.marks.get(&to)?);
+                            let chord = Chord::between(source.0, source.1 + 6.0, target.0, target.1 + 6.0, 0.0);
                             let middle = chord.at(0.5);
                             let rotation = chord.angle_degrees();
                             Some(

@@ -66,8 +66,9 @@ fn StreamMark(
     });
     let path = move || {
         layout.with(|layout| match (layout.marks.get(&pair.0), layout.marks.get(&pair.1)) {
-            (Some(a), Some(b)) => {
-                Chord::between(a.0, a.1, b.0, b.1, 0.0).curved_path(layout.geometry.center, -0.22)
+            (Some(source), Some(target)) => {
+                Chord::between(source.0, source.1, target.0, target.1, 0.0)
+                    .curved_path(layout.geometry.center, -0.22)
             }
             _ => String::new(),
         })
@@ -91,7 +92,8 @@ fn StreamMark(
             })
             .unwrap_or_default()
     };
-    let selection = move || SelectedItem::Link(names.get_untracked().0, names.get_untracked().1);
+    let selection =
+        move || SelectedItem::Link { from: names.get_untracked().0, to: names.get_untracked().1 };
     let on_click = move |event: MouseEvent| {
         event.stop_propagation();
         player.select(selection(), event.shift_key());

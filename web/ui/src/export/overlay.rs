@@ -27,21 +27,21 @@ pub(super) fn legend(legend: &Element, top: f64) -> String {
         ))
     };
     let left = legend.get_bounding_client_rect().left();
-    let shown = query_all(legend, "li").into_iter().filter(|it| it.client_width() > 0);
-    shown.filter_map(|item| entry(&item, left)).collect()
+    let visible_items = query_all(legend, "li").into_iter().filter(|it| it.client_width() > 0);
+    visible_items.filter_map(|item| entry(&item, left)).collect()
 }
 
 #[must_use]
 pub fn query_all(root: &Element, selector: &str) -> Vec<Element> {
-    let Ok(found) = root.query_selector_all(selector) else { return Vec::new() };
-    (0..found.length()).filter_map(|at| found.get(at)?.dyn_into().ok()).collect()
+    let Ok(matches) = root.query_selector_all(selector) else { return Vec::new() };
+    (0..matches.length()).filter_map(|index| matches.get(index)?.dyn_into().ok()).collect()
 }
 
 /// The text of all child nodes, joined by spaces and XML-escaped.
 #[must_use]
 pub fn escaped_text(element: &Element) -> String {
     let children = element.child_nodes();
-    let parts = (0..children.length()).filter_map(|at| children.get(at)?.text_content());
+    let parts = (0..children.length()).filter_map(|index| children.get(index)?.text_content());
     let parts: Vec<String> = parts.filter(|text| !text.trim().is_empty()).collect();
     parts.join(" ").replace('&', "&amp;").replace('<', "&lt;")
 }

@@ -15,8 +15,9 @@ const ROW_SELECTOR: &str = "caption, tr";
 /// The displayed captions and rows of all tables under `root`.
 #[must_use]
 pub fn text_rows(root: &Element) -> Vec<Vec<String>> {
-    let text = |it: &Element| {
-        it.unchecked_ref::<HtmlElement>()
+    let text = |element: &Element| {
+        element
+            .unchecked_ref::<HtmlElement>()
             .inner_text()
             .replace(['\n', '↕', '↓', '↑'], " ")
             .trim()
@@ -39,13 +40,13 @@ pub fn numeric_rows(root: &Element) -> Option<Vec<Vec<String>>> {
         for (row, cells) in
             query_all(&table, "tr[data-value]").iter().zip(text_rows(&table).into_iter().skip(1))
         {
-            let (name, shown) = cells.split_first()?;
+            let (name, formatted) = cells.split_first()?;
             let mut line = vec![
                 table.get_attribute("data-metric")?,
                 name.clone(),
                 row.get_attribute("data-value")?,
             ];
-            line.extend_from_slice(shown);
+            line.extend_from_slice(formatted);
             rows.push(line);
         }
     }
@@ -92,19 +93,20 @@ impl SvgImage {
             if let parts @ [_, ..] = &query_all(row, ".bar-room > *")[..] {
                 for part in parts {
                     // Offset and width are percentages of the cell.
-                    let [left, long] = ["left", "width"].map(|side| {
-                        let share =
+                    let [left, length] = ["left", "width"].map(|side| {
+                        let percent =
                             part.unchecked_ref::<HtmlElement>().style().get_property_value(side);
-                        let share =
-                            share.ok().and_then(|it| it.trim_end_matches('%').parse::<f64>().ok());
-                        (share.unwrap_or(0.0) / 100.0 * (BAR_WIDTH_CHARS * CHAR_WIDTH) as f64)
+                        let percent = percent
+                            .ok()
+                            .and_then(|it| it.trim_end_matches('%').parse::<f64>().ok());
+                        (percent.unwrap_or(0.0) / 100.0 * (BAR_WIDTH_CHARS * CHAR_WIDTH) as f64)
                             as usize
                     });
                     let from = x * CHAR_WIDTH + left;
                     let _ = match part.class_name().as_str() {
                         "bar-fill" => write!(
                             svg,
-                            r#"<path d="M{from} {y}h{long}v-10h-{long}z" fill="silver"/>"#
+                            r#"<path d="M{from} {y}h{length}v-10h-{length}z" fill="silver"/>"#
                         ),
                         "bar-mean" => write!(
                             svg,
@@ -112,7 +114,7 @@ impl SvgImage {
                         ),
                         _ => write!(
                             svg,
-                            r#"<path d="M{from} {y}m0-1v-8m0 4h{long}m0-4v8" stroke="black" fill="none"/>"#
+                            r#"<path d="M{from} {y}m0-1v-8m0 4h{length}m0-4v8" stroke="black" fill="none"/>"#
                         ),
                     };
                 }

@@ -72,7 +72,7 @@ pub struct Player {
     animating: RwSignal<bool>,
     pub(crate) reduced_motion: Signal<bool>,
     frame_state: StoredValue<playback::FrameState>,
-    shared: StoredValue<SharedMemos, LocalStorage>,
+    shared_memos: StoredValue<SharedMemos, LocalStorage>,
 }
 
 /// Memos shared between views, one per type.
@@ -96,11 +96,11 @@ impl Player {
     }
 
     fn from_session(labs: &'static Labs, opened: Session) -> Self {
-        let (now, revision_now, text) =
+        let (now, initial_revision, text) =
             (opened.now().0, opened.revision(), opened.text().to_owned());
         let (progress, halted) = (opened.startup_progress(), opened.halted());
         let session = StoredValue::new_local(opened);
-        let revision = RwSignal::new(revision_now);
+        let revision = RwSignal::new(initial_revision);
         let throttled_revision = RwSignal::new(0);
         let snapshot = Memo::new(move |_| {
             revision.track();
@@ -116,7 +116,10 @@ impl Player {
             labs,
             animating: RwSignal::new(false),
             reduced_motion: use_media_query(REDUCED_MOTION),
-            shared: StoredValue::new_local(SharedMemos { owner: Owner::new(), memos: Vec::new() }),
+            shared_memos: StoredValue::new_local(SharedMemos {
+                owner: Owner::new(),
+                memos: Vec::new(),
+            }),
             progress: RwSignal::new(progress),
             halted: RwSignal::new(halted),
             lookup_key: RwSignal::new(String::new()),
@@ -143,12 +146,13 @@ impl Player {
     }
 
     /// Returns the shared memo of type `T`, calling `make` on first use.
-    pub fn shared<T: Send + Sync + 'static>(self, make: fn(Self) -> Memo<T>) -> Memo<T> {
+    pub fn shared_memo<T: Send + Sync + 'static>(self, make: fn(Self) -> Memo<T>) -> Memo<T> {
         let find =
             |shared: &SharedMemos| shared.memos.iter().find_map(|it| it.downcast_ref().copied());
-        self.shared.with_value(find).unwrap_or_else(|| {
-            let memo = self.shared.with_value(|shared| shared.owner.clone()).with(|| make(self));
-            self.shared.update_value(|shared| shared.memos.push(Box::new(memo)));
+        self.shared_memos.with_value(find).unwrap_or_else(|| {
+            let memo =
+                self.shared_memos.with_value(|shared| shared.owner.clone()).with(|| make(self));
+            self.shared_memos.update_value(|shared| shared.memos.push(Box::new(memo)));
             memo
         })
     }
@@ -156,7 +160,7 @@ impl Player {
     /// Metrics over the part of the run simulated so far.
     #[must_use]
     pub fn final_metrics(self) -> Memo<Vec<session::MetricView>> {
-        self.shared(|player| player.watch_run(Session::final_metrics))
+        self.shared_memo(|player| player.watch_run(Session::final_metrics))
     }
 
     /// Tracks `throttled_revision`, except while the view is off screen during playback.
@@ -217,16 +221,16 @@ impl Player {
     }
 
     /// Mutates the session, then notifies views once.
-    pub fn change<T>(self, change: impl FnOnce(&mut Session) -> T) -> T {
+    pub fn mutate<T>(self, mutate: impl FnOnce(&mut Session) -> T) -> T {
         let mut result = None;
-        self.session.update_value(|session| result = Some(change(session)));
+        self.session.update_value(|session| result = Some(mutate(session)));
         self.sync_signals();
         result.expect("the session should live as long as the player")
     }
 
     /// For mutations that do not affect the state at the current time.
-    pub fn change_untracked(self, change: impl FnOnce(&mut Session)) {
-        self.session.update_value(change);
+    pub fn mutate_untracked(self, mutate: impl FnOnce(&mut Session)) {
+        self.session.update_value(mutate);
     }
 
     pub(crate) fn sync_signals(self) {
@@ -270,20 +274,20 @@ impl Player {
     /// Replaces the scenario, keeping the current time.
     pub fn edit(self, text: &str) {
         crate::shell::save_scenario(text);
-        self.change(|session| session.edit(text));
+        self.mutate(|session| session.edit(text));
         self.sync_text();
     }
 
     /// Applies a structured edit to the scenario.
     pub fn rewrite(self, edit: &Edit<'_>) {
-        self.change(|session| session.rewrite(edit));
+        self.mutate(|session| session.rewrite(edit));
         self.sync_text();
     }
 
     /// Adds a statement at the current time. A finished run resumes to show the effect.
     pub fn inject(self, statement: &str) {
         let was_finished = self.read(|session| session.now() >= session.end());
-        self.change(|session| session.insert_statement(statement));
+        self.mutate(|session| session.insert_statement(statement));
         self.sync_text();
         if was_finished && self.read(|session| session.now() < session.end()) {
             self.play();
@@ -291,34 +295,34 @@ impl Player {
     }
 
     pub fn inject_at(self, micros: u64, statement: &str) {
-        self.change(|session| session.insert_statement_at(Time(micros), statement));
+        self.mutate(|session| session.insert_statement_at(Time(micros), statement));
         self.sync_text();
     }
 
     pub fn drop_future_statements(self) {
-        self.change(Session::discard_future_statements);
+        self.mutate(Session::discard_future_statements);
         self.sync_text();
     }
 
     /// Cancels the long-running work in progress.
     pub fn cancel(self) {
-        self.change(Session::cancel);
+        self.mutate(Session::cancel);
         self.sync_text();
     }
 
     /// Continues past a halt, even though that blocks the page.
     pub fn force_continue(self) {
-        self.change(Session::lift_time_limit);
+        self.mutate(Session::lift_time_limit);
         self.request_frames();
     }
 
     pub fn undo(self) {
-        self.change(Session::undo);
+        self.mutate(Session::undo);
         self.sync_text();
     }
 
     pub fn redo(self) {
-        self.change(Session::redo);
+        self.mutate(Session::redo);
         self.sync_text();
     }
 }
@@ -357,13 +361,13 @@ impl Player {
 
     /// Saves the current run as a branch.
     pub fn fork(self) {
-        self.change(Session::fork);
+        self.mutate(Session::fork);
         self.notify_run_changed();
     }
 
     /// Swaps the current run with a saved branch.
     pub fn switch_branch(self, branch: u32) {
-        self.change(|session| session.switch_branch(branch));
+        self.mutate(|session| session.switch_branch(branch));
         self.sync_text();
     }
 }

@@ -30,7 +30,7 @@ const REFRESH_MS: f64 = 120.0;
 
 thread_local! {
     /// Timestamp of the last frame in which any player looked ahead.
-    static AHEAD: Cell<f64> = const { Cell::new(0.0) };
+    static LAST_LOOKAHEAD_FRAME_MS: Cell<f64> = const { Cell::new(0.0) };
 }
 
 type EventPredicate = dyn Fn(&Session, &EventView) -> bool + Send + Sync;
@@ -98,9 +98,9 @@ impl Player {
             (seq.saturating_sub(state.refreshed_seq), elapsed.max(1.0))
         };
         let rate = f64::from(events) * 1000.0 / millis;
-        let before = self.throttled.get_untracked();
-        let throttled = playing && speed::should_throttle(before, rate, nodes);
-        if throttled != before {
+        let was_throttled = self.throttled.get_untracked();
+        let throttled = playing && speed::should_throttle(was_throttled, rate, nodes);
+        if throttled != was_throttled {
             self.throttled.set(throttled);
         }
         self.frame_state.update_value(|state| {
@@ -127,16 +127,17 @@ impl Player {
     pub(super) fn drive_frames(self) {
         let options = UseRafFnOptions::default().immediate(false);
         let Pausable { pause, resume, .. } =
-            use_raf_fn_with_options(move |frame| self.frame(frame.timestamp), options);
+            use_raf_fn_with_options(move |frame| self.on_frame(frame.timestamp), options);
         // Pausing inside the callback would leave a frame requested, and resuming would then start a second loop.
         Effect::new(move || if self.animating.get() { resume() } else { pause() });
     }
 
-    fn frame(self, at: f64) {
+    fn on_frame(self, timestamp_ms: f64) {
         let Some(mut state) = self.frame_state.try_get_value() else { return };
-        let elapsed =
-            state.last_frame_at.map_or(16.0, |last| (at - last).clamp(0.0, MAX_FRAME_DELTA_MS));
-        state.last_frame_at = Some(at);
+        let elapsed = state
+            .last_frame_at
+            .map_or(16.0, |last| (timestamp_ms - last).clamp(0.0, MAX_FRAME_DELTA_MS));
+        state.last_frame_at = Some(timestamp_ms);
         let playing = self.playing.get_untracked() && !state.is_follower;
         let reduced_motion = self.reduced_motion.get_untracked();
         state.pending_ms += elapsed;
@@ -156,15 +157,15 @@ impl Player {
         state.lookahead_backoff_ms = (state.lookahead_backoff_ms + if late { 2.0 } else { -0.05 })
             .clamp(0.0, LOOKAHEAD_PLAYING_MS - 1.0);
         // Only one player on the page looks ahead per frame.
-        if !state.lookahead_done && AHEAD.replace(at) < at {
+        if !state.lookahead_done && LAST_LOOKAHEAD_FRAME_MS.replace(timestamp_ms) < timestamp_ms {
             let advancing = self.playing.get_untracked();
             state.lookahead_done = self.look_ahead(if advancing {
                 LOOKAHEAD_PLAYING_MS - state.lookahead_backoff_ms
             } else {
                 LOOKAHEAD_PAUSED_MS
             });
-            if at - state.run_refreshed_at > RUN_REFRESH_MS || state.lookahead_done {
-                state.run_refreshed_at = at;
+            if timestamp_ms - state.run_refreshed_at > RUN_REFRESH_MS || state.lookahead_done {
+                state.run_refreshed_at = timestamp_ms;
                 self.notify_run_changed();
             }
         }
@@ -188,19 +189,19 @@ impl Player {
         let busy = self.read(Session::has_pending_work);
         let end = wall_clock_ms() + if busy { LOOKAHEAD_BLOCKED_MS } else { millis };
         let mut done = false;
-        self.change_untracked(|session| {
+        self.mutate_untracked(|session| {
             while !done && wall_clock_ms() < end {
                 done = session.compute(LOOKAHEAD_BATCH_EVENTS);
             }
         });
         if busy || self.read(Session::halted) != self.halted.get_untracked() {
             // Render in a separate task: drawing a large cluster costs as much as computing it.
-            let wake = move || {
+            let notify_views = move || {
                 if self.frame_state.try_get_value().is_some() {
                     self.sync_signals();
                 }
             };
-            set_timeout(wake, std::time::Duration::ZERO);
+            set_timeout(notify_views, std::time::Duration::ZERO);
         }
         done
     }
@@ -222,7 +223,7 @@ impl Player {
     fn advance(self, micros: u64) {
         let before = self.clock.get_untracked();
         let deadline = wall_clock_ms() + ADVANCE_BUDGET_MS;
-        let (now, end) = self.change(|session| {
+        let (now, end) = self.mutate(|session| {
             let mut remaining = micros;
             while remaining > 0 {
                 let step = (micros / ADVANCE_STEPS).max(1).min(remaining);
@@ -252,12 +253,7 @@ impl Player {
     }
 
     /// Time and sequence number of the first matching event in `(from, to]`.
-    fn find_breakpoint(
-        self,
-        breakpoint: &Breakpoint,
-        from: u64,
-        to: u64,
-    ) -> Option<(u64, u32)> {
+    fn find_breakpoint(self, breakpoint: &Breakpoint, from: u64, to: u64) -> Option<(u64, u32)> {
         self.read(|session| {
             let mut seq = session.seq_after(Time(from));
             loop {
@@ -304,7 +300,7 @@ impl Player {
 
     /// Clamps to the end of the run.
     pub fn seek(self, micros: u64) {
-        self.change(|session| {
+        self.mutate(|session| {
             let end = session.end();
             session.seek(Time(micros.min(end.0)));
         });
@@ -325,7 +321,7 @@ impl Player {
         if micros == now && !busy {
             return;
         }
-        self.change(|session| {
+        self.mutate(|session| {
             if micros > now && !busy {
                 session.advance(Duration(micros - now));
             } else {
@@ -352,7 +348,7 @@ impl Player {
 
     fn step<T>(self, step: impl FnOnce(&mut Session) -> T) {
         self.pause();
-        self.change(|session| {
+        self.mutate(|session| {
             step(session);
         });
         self.request_frames();

@@ -8,9 +8,15 @@ use super::Player;
 pub enum SelectedItem {
     Node(String),
     /// Source and destination node names.
-    Link(String, String),
+    Link {
+        from: String,
+        to: String,
+    },
     /// Node name and log index.
-    LogEntry(String, u64),
+    LogEntry {
+        node: String,
+        index: u64,
+    },
     /// An in-flight message, by the sequence number of its send event.
     Message(u32),
     /// A trace event, by sequence number.
@@ -23,8 +29,8 @@ impl SelectedItem {
     pub fn encode(&self) -> String {
         match self {
             Self::Node(name) => name.clone(),
-            Self::Link(from, to) => format!("{from}~{to}"),
-            Self::LogEntry(name, index) => format!("{name}@{index}"),
+            Self::Link { from, to } => format!("{from}~{to}"),
+            Self::LogEntry { node: name, index } => format!("{name}@{index}"),
             Self::Message(seq) => format!("!{seq}"),
             Self::Event(seq) => format!(".{seq}"),
         }
@@ -39,10 +45,10 @@ impl SelectedItem {
             return seq.parse().ok().map(Self::Event);
         }
         if let Some((name, index)) = text.split_once('@') {
-            return index.parse().ok().map(|index| Self::LogEntry(name.to_owned(), index));
+            return index.parse().ok().map(|index| Self::LogEntry { node: name.to_owned(), index });
         }
         if let Some((from, to)) = text.split_once('~') {
-            return Some(Self::Link(from.to_owned(), to.to_owned()));
+            return Some(Self::Link { from: from.to_owned(), to: to.to_owned() });
         }
         (!text.is_empty()).then(|| Self::Node(text.to_owned()))
     }
@@ -83,8 +89,8 @@ mod tests {
     fn encoding_round_trips() {
         for selected in [
             SelectedItem::Node("a.n3".to_owned()),
-            SelectedItem::Link("n1".to_owned(), "n2".to_owned()),
-            SelectedItem::LogEntry("a.n1".to_owned(), 7),
+            SelectedItem::Link { from: "n1".to_owned(), to: "n2".to_owned() },
+            SelectedItem::LogEntry { node: "a.n1".to_owned(), index: 7 },
             SelectedItem::Message(7),
             SelectedItem::Event(12),
         ] {

@@ -22,19 +22,19 @@ pub fn action(label: &str, icon: &'static str, statement: String) -> ScenarioAct
 #[must_use]
 pub fn node_actions(node: &NodeSnapshot) -> Vec<ScenarioAction> {
     let name = &node.name;
-    let mut list = Vec::new();
+    let mut actions = Vec::new();
     match node.power {
         PowerState::Up => {
-            list.push(action("Crash", "crash", format!("crash {name}")));
-            list.push(action("Pause", "pause", format!("pause {name}")));
+            actions.push(action("Crash", "crash", format!("crash {name}")));
+            actions.push(action("Pause", "pause", format!("pause {name}")));
         }
         PowerState::Paused => {
-            list.push(action("Resume", "play", format!("resume {name}")));
-            list.push(action("Crash", "crash", format!("crash {name}")));
+            actions.push(action("Resume", "play", format!("resume {name}")));
+            actions.push(action("Crash", "crash", format!("crash {name}")));
         }
         PowerState::Down => {
-            list.push(action("Restart", "restart", format!("restart {name}")));
-            list.push(action("Wipe disk", "wipe", format!("wipe {name}")));
+            actions.push(action("Restart", "restart", format!("restart {name}")));
+            actions.push(action("Wipe disk", "wipe", format!("wipe {name}")));
         }
     }
     if node.role == Role::Storage {
@@ -42,11 +42,11 @@ pub fn node_actions(node: &NodeSnapshot) -> Vec<ScenarioAction> {
             && node.power == PowerState::Up
             && node.member_status == MemberStatus::Serving
         {
-            list.push(action("Leave", "leave", format!("leave {name}")));
+            actions.push(action("Leave", "leave", format!("leave {name}")));
         }
-        list.extend(link_actions(node));
+        actions.extend(link_actions(node));
     }
-    list
+    actions
 }
 
 #[must_use]
@@ -102,13 +102,13 @@ pub fn crash_buttons(
 ) -> impl IntoView + use<> {
     let button = |when: &str, micros: u64| {
         let name = node.to_owned();
-        let kill = move |()| {
+        let crash = move |()| {
             player.inject_at(micros, &format!("crash {name}"));
             // The crash renumbers later events, so select the node instead of the event.
             focus("stage");
             player.select(SelectedItem::Node(name.clone()), false);
         };
-        view! { <Button label=format!("Crash {node} {when} {event_label}") icon="crash" class="small" data_role=format!("kill-{when}") on_press=kill /> }
+        view! { <Button label=format!("Crash {node} {when} {event_label}") icon="crash" class="small" data_role=format!("kill-{when}") on_press=crash /> }
     };
     view! { <div class="button-row">{button("before", micros.saturating_sub(1))}{button("after", micros + 1)}</div> }
 }

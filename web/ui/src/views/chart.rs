@@ -74,22 +74,22 @@ fn ExportMenu(
             (0.0, &legend),
         )
     };
-    let lines = move |()| {
-        let mut lines = table.run(());
+    let export_csv = move |()| {
+        let mut rows = table.run(());
         // Strip the best and worst symbols.
-        lines.iter_mut().flatten().for_each(|cell| cell.retain(|sign| !['★', '▼'].contains(&sign)));
+        rows.iter_mut().flatten().for_each(|cell| cell.retain(|ch| !['★', '▼'].contains(&ch)));
         // Append the title and the share link as extra columns.
-        let width = lines.iter().map(Vec::len).max().unwrap_or(0);
-        for (at, line) in lines.iter_mut().enumerate() {
+        let width = rows.iter().map(Vec::len).max().unwrap_or(0);
+        for (index, line) in rows.iter_mut().enumerate() {
             line.resize(width, String::new());
-            line.extend(match at {
+            line.extend(match index {
                 0 => ["title".to_owned(), "run".to_owned()],
                 1 => [title.get_untracked(), link()],
                 _ => Default::default(),
             });
         }
         let mut text = Vec::new();
-        lines.iter().for_each(|line| csv::push_row(&mut text, line));
+        rows.iter().for_each(|line| csv::push_row(&mut text, line));
         export::download_text(
             &(export::file_stem(&title.get_untracked()) + ".csv"),
             "text/csv",
@@ -98,7 +98,7 @@ fn ExportMenu(
     };
     view! {
         <Menu label="Export this chart" icon="export">
-            <Button label="Export CSV" data_role="chart-csv" on_press=lines />
+            <Button label="Export CSV" data_role="chart-csv" on_press=export_csv />
             <Button label="Export SVG" data_role="chart-svg" on_press=move |()| export::download_svg(capture().as_ref(), &title.get_untracked()) />
             <Button label="Export PNG" data_role="chart-png" on_press=move |()| export::download_png(capture().map(|it| it.with_printed_link(&link())).as_ref(), &title.get_untracked()) />
         </Menu>
@@ -166,8 +166,8 @@ fn ChartFrame(
         };
         event.prevent_default();
         event.stop_propagation();
-        let low = (height.get_untracked() - 1.0).max(0.0);
-        cursor.set(Some((next.0.clamp(from, to), next.1.clamp(0.0, low))));
+        let max_y = (height.get_untracked() - 1.0).max(0.0);
+        cursor.set(Some((next.0.clamp(from, to), next.1.clamp(0.0, max_y))));
     };
     view! {
         <figure class="chart">
@@ -227,26 +227,26 @@ pub fn Chart(
         let at = axes.get().0.to_value(x);
         plot.with(|plot| plot.readout(at))
     });
-    let pick = move |x: f64| {
+    let seek_to_pixel = move |x: f64| {
         if time_axis {
             player.pause();
             player.seek(axes.get_untracked().0.to_value(x) as u64);
         }
     };
-    let now = move || {
+    let playhead = move || {
         let at = axes.get().0.to_pixel(player.render_time() as f64);
         time_axis.then(|| vertical_line("chart-now", at, HEIGHT))
     };
     view! {
         <ChartFrame title=Memo::new(move |_| plot.with(|plot| plot.title.clone())) readout=readout node=node
             height=HEIGHT cursor=cursor
-            cursor_range=Memo::new(move |_| (MARGIN_LEFT, axes.get().0.to)) on_pick=pick
+            cursor_range=Memo::new(move |_| (MARGIN_LEFT, axes.get().0.end_px)) on_pick=seek_to_pixel
             table=move |()| plot.with_untracked(Plot::table)
         >
             <svg width=move || format_px(size.get().0) height=format_px(HEIGHT) aria-hidden="true">
                 {move || plot.with(|plot| plot_body(plot, axes.get()))}
-                {now}
-                {move || cursor.get().map(|(x, _)| vertical_line("chart-cursor", x.clamp(MARGIN_LEFT, axes.get().0.to), HEIGHT))}
+                {playhead}
+                {move || cursor.get().map(|(x, _)| vertical_line("chart-cursor", x.clamp(MARGIN_LEFT, axes.get().0.end_px), HEIGHT))}
             </svg>
         </ChartFrame>
     }
@@ -271,16 +271,16 @@ fn x_tick_labels(
 
 /// The parts of a chart that depend on neither the clock nor the cursor.
 fn plot_body(plot: &Plot, (x_axis, y_axis): (Axis, Axis)) -> impl IntoView + use<> {
-    let (left, right) = (x_axis.from, x_axis.to);
-    let shades = plot.shaded_ranges.iter().map(|(from, to)| {
+    let (left, right) = (x_axis.start_px, x_axis.end_px);
+    let shaded_ranges = plot.shaded_ranges.iter().map(|(from, to)| {
         let (x, end) = (x_axis.to_pixel(*from), x_axis.to_pixel(*to));
-        view! { <rect class="chart-shade" x=format_px(x) width=format_px((end - x).max(1.0)) y=format_px(MARGIN_TOP) height=format_px(y_axis.from - MARGIN_TOP)></rect> }
+        view! { <rect class="chart-shade" x=format_px(x) width=format_px((end - x).max(1.0)) y=format_px(MARGIN_TOP) height=format_px(y_axis.start_px - MARGIN_TOP)></rect> }
     });
     let bands = plot.bands.iter().map(|band| {
         let (y, end) = (y_axis.to_pixel(band.high), y_axis.to_pixel(band.low));
         // A band that applies to one series is outlined in that series' color.
         let line = plot.lines.iter().find(|line| band.series.as_ref() == Some(&line.name));
-        let edges = [y, end].into_iter().filter(|edge| (y_axis.to + 1.0..y_axis.from - 1.0).contains(edge));
+        let edges = [y, end].into_iter().filter(|edge| (y_axis.end_px + 1.0..y_axis.start_px - 1.0).contains(edge));
         let edges = edges.filter_map(|edge| {
             let (class, path) = (line_class(line?.color), format!("M{} {}H{}", format_px(left), format_px(edge), format_px(right)));
             Some(view! { <path class=format!("{class} edge") d=path></path> })
@@ -297,10 +297,10 @@ fn plot_body(plot: &Plot, (x_axis, y_axis): (Axis, Axis)) -> impl IntoView + use
             <text class="chart-tick" x=format_px(left - 6.0) y=y text-anchor="end" dominant-baseline="middle">{plot.y_axis.format_value(value)}</text>
         }
     });
-    let dots = plot.is_scatter();
-    let lines = plot.lines.iter().enumerate().map(|(at, line)| {
-        let modifier = match plot.overlap_count(at) {
-            _ if dots => " dot",
+    let is_scatter = plot.is_scatter();
+    let lines = plot.lines.iter().enumerate().map(|(index, line)| {
+        let modifier = match plot.overlap_count(index) {
+            _ if is_scatter => " dot",
             0 => "",
             1 => " broad",
             _ => " broader",
@@ -309,7 +309,7 @@ fn plot_body(plot: &Plot, (x_axis, y_axis): (Axis, Axis)) -> impl IntoView + use
     });
     // Lines are labeled in the margin, scatter points in place.
     let ends = plot.endpoints(x_axis, y_axis);
-    let names = if dots {
+    let names = if is_scatter {
         let widths = plot
             .lines
             .iter()
@@ -317,32 +317,32 @@ fn plot_body(plot: &Plot, (x_axis, y_axis): (Axis, Axis)) -> impl IntoView + use
         place_scatter_labels(
             &ends,
             &widths.collect::<Vec<_>>(),
-            (x_axis.from, right + MARGIN_RIGHT),
+            (x_axis.start_px, right + MARGIN_RIGHT),
         )
     } else {
         let preferred: Vec<f64> = ends.iter().map(|end| end.1).collect();
-        let positions = spread_labels(&preferred, LABEL_GAP, MARGIN_TOP + 4.0, y_axis.from);
+        let positions = spread_labels(&preferred, LABEL_GAP, MARGIN_TOP + 4.0, y_axis.start_px);
         positions.into_iter().map(|position| Some((right + 16.0, position))).collect()
     };
     let names = plot.lines.iter().zip(ends).zip(names).filter_map(|((line, (_, y)), position)| {
         let (x, position) = position?;
-        let lead = format!("M{} {}L{} {}h5", format_px(right + 1.0), format_px(y), format_px(x - 8.0), format_px(position));
+        let leader_line = format!("M{} {}L{} {}h5", format_px(right + 1.0), format_px(y), format_px(x - 8.0), format_px(position));
         Some(view! {
-            {(!dots).then(|| view! { <path class=format!("{} lead", line_class(line.color)) d=lead></path> })}
+            {(!is_scatter).then(|| view! { <path class=format!("{} lead", line_class(line.color)) d=leader_line></path> })}
             <text class="chart-name" x=format_px(x) y=format_px(position) dominant-baseline="middle">{series_label(&line.name)}</text>
         })
     });
-    let (shades, bands, grid_lines) =
-        (shades.collect_view(), bands.collect_view(), grid_lines.collect_view());
+    let (shaded_ranges, bands, grid_lines) =
+        (shaded_ranges.collect_view(), bands.collect_view(), grid_lines.collect_view());
     let (lines, names) = (lines.collect_view(), names.collect_view());
     let x_title = plot.x_axis.title;
-    let x_labels = x_tick_labels(x_axis, y_axis.from + MARGIN_BOTTOM, &|value| {
+    let x_labels = x_tick_labels(x_axis, y_axis.start_px + MARGIN_BOTTOM, &|value| {
         plot.x_axis.format_value(value)
     });
     view! {
-        {shades}{bands}{grid_lines}
+        {shaded_ranges}{bands}{grid_lines}
         {x_labels}
-        <text class="chart-axis" x=format_px(right) y=format_px(y_axis.from + MARGIN_BOTTOM - 3.0) text-anchor="end">{x_title}</text>
+        <text class="chart-axis" x=format_px(right) y=format_px(y_axis.start_px + MARGIN_BOTTOM - 3.0) text-anchor="end">{x_title}</text>
         {lines}{names}
     }
 }
@@ -392,16 +392,16 @@ pub fn HeatMap(player: Player, #[prop(into)] heat: Signal<HeatMapData>) -> impl 
         heat.with(|heat| heat.rows.len()) as f64 * row_height.get() + MARGIN_TOP + MARGIN_BOTTOM
     });
     let x_axis = Memo::new(move |_| {
-        let to = size.get().0.max(MARGIN_LEFT + 60.0) - 8.0;
+        let end_px = size.get().0.max(MARGIN_LEFT + 60.0) - 8.0;
         Axis {
             low: 0.0,
             high: heat.with(|heat| heat.end).max(1.0),
             log: false,
-            from: MARGIN_LEFT + 22.0,
-            to,
+            start_px: MARGIN_LEFT + 22.0,
+            end_px,
         }
     });
-    let cell = move |x: f64, y: f64| {
+    let cell_readout = move |x: f64, y: f64| {
         let (row, at) = (((y - MARGIN_TOP) / row_height.get()) as usize, x_axis.get().to_value(x));
         heat.with(|heat| {
             let row = row.min(heat.rows.len().saturating_sub(1));
@@ -413,12 +413,13 @@ pub fn HeatMap(player: Player, #[prop(into)] heat: Signal<HeatMapData>) -> impl 
     };
     let readout = Memo::new(move |_| match cursor.get() {
         None => heat.with(|heat| {
-            let log_note = if heat.scale.log { "; each lighter shade halves the value" } else { "" };
+            let log_note =
+                if heat.scale.log { "; each lighter shade halves the value" } else { "" };
             format!("Darkest shade: {}{log_note}", heat.format_value(heat.max_value()))
         }),
-        Some((x, y)) => cell(x, y),
+        Some((x, y)) => cell_readout(x, y),
     });
-    let pick = move |x: f64| {
+    let seek_to_pixel = move |x: f64| {
         player.pause();
         player.seek(x_axis.get_untracked().to_value(x) as u64);
     };
@@ -442,16 +443,16 @@ pub fn HeatMap(player: Player, #[prop(into)] heat: Signal<HeatMapData>) -> impl 
         heat.with(|heat| {
             let rows: Vec<&[u64]> = heat.rows.iter().map(Vec::as_slice).collect();
             let columns = (heat.end / heat.bucket_micros.max(1.0)).ceil() as usize;
-            let width = x_axis.to - x_axis.from;
+            let width = x_axis.end_px - x_axis.start_px;
             let size = (width, row_height * rows.len() as f64);
             let paths = heat_map_paths(&rows, columns, size, heat.scale.log);
-            let position = format!("translate({} {})", format_px(x_axis.from), format_px(MARGIN_TOP));
-            let path = |(at, path): (usize, String)| view! { <path class=format!("heat-{}", at + 1) d=path></path> };
+            let position = format!("translate({} {})", format_px(x_axis.start_px), format_px(MARGIN_TOP));
+            let path = |(shade, path): (usize, String)| view! { <path class=format!("heat-{}", shade + 1) d=path></path> };
             // Skip labels when rows are shorter than the text.
             let stride = (12.0 / row_height).ceil() as usize;
-            let names = heat.names.iter().enumerate().step_by(stride.max(1)).map(|(at, name)| {
-                let y = MARGIN_TOP + (at as f64 + 0.5) * row_height;
-                view! { <text class="chart-tick" x=format_px(x_axis.from - 6.0) y=format_px(y) text-anchor="end" dominant-baseline="middle">{shardlab_layout::history::truncate(name, 11)}</text> }
+            let names = heat.names.iter().enumerate().step_by(stride.max(1)).map(|(index, name)| {
+                let y = MARGIN_TOP + (index as f64 + 0.5) * row_height;
+                view! { <text class="chart-tick" x=format_px(x_axis.start_px - 6.0) y=format_px(y) text-anchor="end" dominant-baseline="middle">{shardlab_layout::history::truncate(name, 11)}</text> }
             });
             let names = names.collect_view();
             view! { <g transform=position>{paths.into_iter().enumerate().map(path).collect_view()}</g>{names} }
@@ -459,13 +460,13 @@ pub fn HeatMap(player: Player, #[prop(into)] heat: Signal<HeatMapData>) -> impl 
     };
     view! {
         <ChartFrame title=Memo::new(move |_| heat.with(|heat| heat.title.to_owned())) readout=readout node=node height=height cursor=cursor
-            cursor_range=Memo::new(move |_| (x_axis.get().from, x_axis.get().to)) on_pick=pick table=table
+            cursor_range=Memo::new(move |_| (x_axis.get().start_px, x_axis.get().end_px)) on_pick=seek_to_pixel table=table
         >
             <svg width=move || format_px(size.get().0) height=move || format_px(height.get()) aria-hidden="true">
                 {cells}
                 {move || x_tick_labels(x_axis.get(), height.get(), &|value| if value == 0.0 { "0".to_owned() } else { unit::time(value) })}
                 {move || vertical_line("chart-now", x_axis.get().to_pixel(player.render_time() as f64), height.get())}
-                {move || cursor.get().map(|(x, _)| vertical_line("chart-cursor", x.max(x_axis.get().from), height.get()))}
+                {move || cursor.get().map(|(x, _)| vertical_line("chart-cursor", x.max(x_axis.get().start_px), height.get()))}
             </svg>
         </ChartFrame>
     }

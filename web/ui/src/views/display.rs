@@ -81,7 +81,10 @@ pub fn describe_node(node: &NodeSnapshot) -> String {
         Role::Replica => format!("{}, replica, {}", node.name, status_label(node)),
     };
     let load = node.queue.map(|queue| {
-        format!(", utilization {}, {queue} messages queued", unit::percent(f64::from(node.busy) / 1e6))
+        format!(
+            ", utilization {}, {queue} messages queued",
+            unit::percent(f64::from(node.utilization) / 1e6)
+        )
     });
     summary + &fault_suffix(node) + &load.unwrap_or_default()
 }
@@ -93,8 +96,8 @@ pub fn short_name(name: &str) -> &str {
 }
 
 #[must_use]
-pub fn describe_message(flight: &InFlightMessageView, from: &str, to: &str) -> String {
-    format!("{} from {from} to {to}, {}", flight.text, unit::bytes(f64::from(flight.bytes)))
+pub fn describe_message(message: &InFlightMessageView, from: &str, to: &str) -> String {
+    format!("{} from {from} to {to}, {}", message.text, unit::bytes(f64::from(message.bytes)))
 }
 
 #[cfg(test)]

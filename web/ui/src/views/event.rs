@@ -100,7 +100,7 @@ mod tests {
     use super::*;
     use crate::player::session::{EventCategory, NodeId, Time};
 
-    fn line(seq: u32, text: &str) -> EventView {
+    fn event(seq: u32, text: &str) -> EventView {
         EventView {
             seq,
             at: Time(u64::from(seq)),
@@ -116,18 +116,18 @@ mod tests {
 
     #[test]
     fn row_key_depends_on_content() {
-        assert_eq!(row_key(&line(7, "crashes")), row_key(&line(7, "crashes")));
-        assert_ne!(row_key(&line(7, "crashes")), row_key(&line(7, "starts")));
+        assert_eq!(row_key(&event(7, "crashes")), row_key(&event(7, "crashes")));
+        assert_ne!(row_key(&event(7, "crashes")), row_key(&event(7, "starts")));
     }
 
     #[test]
     fn collapses_repeated_events() {
         let chain = vec![
-            line(1, "starts"),
-            line(2, "hello"),
-            line(5, "hello"),
-            line(7, "hello"),
-            line(8, "joins"),
+            event(1, "starts"),
+            event(2, "hello"),
+            event(5, "hello"),
+            event(7, "hello"),
+            event(8, "joins"),
         ];
         let collapsed = collapse_repeats(chain);
         let collapsed: Vec<_> = collapsed.iter().map(|event| (event.seq, &*event.text)).collect();

@@ -7,26 +7,26 @@ use shardlab_layout::point::format_px;
 /// data, diamond for control, triangle for a vote request, tick or dash for a vote, double square
 /// for a snapshot, and dot for a heartbeat or acknowledgement.
 #[must_use]
-pub fn glyph_path(form: MessageClass, radius: f64) -> String {
+pub fn glyph_path(class: MessageClass, radius: f64) -> String {
     let r = format_px(radius);
-    match form {
+    match class {
         MessageClass::Data => format!("M-{r} -{r}H{r}V{r}H-{r}Z"),
         MessageClass::Control => format!("M0 -{r}L{r} 0L0 {r}L-{r} 0Z"),
         MessageClass::Election => {
-            let (a, b) = (format_px(radius * 1.5), format_px(radius * 1.1));
-            format!("M0 -{a}L{a} {b}H-{a}Z")
+            let (outer, inner) = (format_px(radius * 1.5), format_px(radius * 1.1));
+            format!("M0 -{outer}L{outer} {inner}H-{outer}Z")
         }
         MessageClass::Accept | MessageClass::Reject => {
-            let (a, b) = (format_px(radius * 1.3), format_px(radius * 0.5));
-            if form == MessageClass::Accept {
-                format!("M-{a} 0L-{b} {a}L{a} -{a}L-{b} {b}Z")
+            let (outer, inner) = (format_px(radius * 1.3), format_px(radius * 0.5));
+            if class == MessageClass::Accept {
+                format!("M-{outer} 0L-{inner} {outer}L{outer} -{outer}L-{inner} {inner}Z")
             } else {
-                format!("M-{a} -{b}H{a}V{b}H-{a}Z")
+                format!("M-{outer} -{inner}H{outer}V{inner}H-{outer}Z")
             }
         }
         MessageClass::Bulk => {
-            let a = format_px(radius * 1.4);
-            format!("M-{a} -{a}H{a}V{a}H-{a}ZM-{r} -{r}V{r}H{r}V-{r}Z")
+            let outer = format_px(radius * 1.4);
+            format!("M-{outer} -{outer}H{outer}V{outer}H-{outer}ZM-{r} -{r}V{r}H{r}V-{r}Z")
         }
         MessageClass::Heartbeat | MessageClass::Ack => {
             let r = format_px(radius * 0.62);

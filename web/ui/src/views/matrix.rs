@@ -14,19 +14,23 @@ const MAX_NODES: usize = 12;
 pub fn titled_matrix(
     cluster: &str,
     pairs: &[(String, String, u32)],
-    order: &[&str],
+    node_order: &[&str],
 ) -> Option<(String, TransferMatrix)> {
     let subject = if cluster.is_empty() { "Keys".to_owned() } else { format!("{cluster}: keys") };
     (!pairs.is_empty()).then(|| {
         (
             format!("{subject} moved from source (row) to destination (column)"),
-            TransferMatrix::from_pairs(pairs, order, MAX_NODES),
+            TransferMatrix::from_pairs(pairs, node_order, MAX_NODES),
         )
     })
 }
 
-pub fn matrices(all: Memo<Vec<(String, TransferMatrix)>>) -> impl IntoView {
-    move || all.with(|all| all.iter().map(|(title, matrix)| table(title, matrix)).collect_view())
+pub fn matrices(titled_matrices: Memo<Vec<(String, TransferMatrix)>>) -> impl IntoView {
+    move || {
+        titled_matrices.with(|titled_matrices| {
+            titled_matrices.iter().map(|(title, matrix)| table(title, matrix)).collect_view()
+        })
+    }
 }
 
 fn table(title: &str, matrix: &TransferMatrix) -> impl IntoView + use<> {
@@ -43,7 +47,7 @@ fn table(title: &str, matrix: &TransferMatrix) -> impl IntoView + use<> {
         .destinations
         .iter()
         .map(|destination| view! { <th scope="col">{destination.clone()}</th> });
-    let rest = (matrix.omitted > 0)
+    let omitted_note = (matrix.omitted > 0)
         .then(|| view! { <p class="quiet">{format!("{} more keys moved between other nodes.", unit::with_commas(u64::from(matrix.omitted)))}</p> });
     let table = view! {
         <div class="compare-scroll" use:focusable role="group" aria-label=title.to_owned()><table class="matrix" data-role="moves">
@@ -51,7 +55,7 @@ fn table(title: &str, matrix: &TransferMatrix) -> impl IntoView + use<> {
             <thead><tr><td></td>{headers.collect_view()}</tr></thead>
             <tbody>{matrix.sources.iter().zip(&matrix.rows).map(row).collect_view()}</tbody>
         </table></div>
-        {rest}
+        {omitted_note}
     };
     view! { <div class="chart"><Tables title="Keys moved">{table}</Tables></div> }
 }

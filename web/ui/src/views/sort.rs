@@ -25,17 +25,17 @@ impl TableSort {
     }
 
     pub fn header(self, column: usize, name: &str, content: AnyView) -> impl IntoView + use<> {
-        let descending = move || self.0.get().filter(|by| by.0 == column).map(|by| by.1);
+        let descending = move || self.0.get().filter(|sort| sort.0 == column).map(|sort| sort.1);
         let aria_sort = move || {
             descending().map(|descending| if descending { "descending" } else { "ascending" })
         };
-        let sign =
+        let arrow =
             move || descending().map_or("↕", |descending| if descending { "↓" } else { "↑" });
         view! {
             <th scope="col" aria-sort=aria_sort>
                 {content}
                 <button type="button" class="sorts" data-role="metrics-sort" aria-label=format!("Sort by {name}")
-                    on:click=move |_| self.0.update(|by| *by = Some((column, *by == Some((column, false)))))>{sign}</button>
+                    on:click=move |_| self.0.update(|sort| *sort = Some((column, *sort == Some((column, false)))))>{arrow}</button>
             </th>
         }
     }

@@ -8,9 +8,9 @@ use web_sys::{KeyboardEvent, PointerEvent};
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum ScrubAction {
     /// Seeks to a fraction of the visible range.
-    To(f64),
+    SeekTo(f64),
     /// Moves by a signed fraction of the visible range.
-    By(f64),
+    SeekBy(f64),
     Start,
     End,
     Release,
@@ -36,7 +36,7 @@ pub fn Scrubber(
         if let Some(element) = node.get_untracked() {
             let bounds = element.get_bounding_client_rect();
             let x = f64::from(event.client_x()) - bounds.left();
-            on_scrub.run(ScrubAction::To((x / bounds.width().max(1.0)).clamp(0.0, 1.0)));
+            on_scrub.run(ScrubAction::SeekTo((x / bounds.width().max(1.0)).clamp(0.0, 1.0)));
         }
     };
     let on_pointer_down = move |event: PointerEvent| {
@@ -65,10 +65,10 @@ pub fn Scrubber(
     let on_keydown = move |event: KeyboardEvent| {
         let step = if event.shift_key() { 0.1 } else { 0.01 };
         let action = match event.key().as_str() {
-            "ArrowLeft" | "ArrowDown" => ScrubAction::By(-step),
-            "ArrowRight" | "ArrowUp" => ScrubAction::By(step),
-            "PageDown" => ScrubAction::By(-0.1),
-            "PageUp" => ScrubAction::By(0.1),
+            "ArrowLeft" | "ArrowDown" => ScrubAction::SeekBy(-step),
+            "ArrowRight" | "ArrowUp" => ScrubAction::SeekBy(step),
+            "PageDown" => ScrubAction::SeekBy(-0.1),
+            "PageUp" => ScrubAction::SeekBy(0.1),
             "Home" => ScrubAction::Start,
             "End" => ScrubAction::End,
             _ => return,

@@ -3,7 +3,7 @@
 use leptos::prelude::*;
 
 use super::button::Button;
-use super::store::use_stored;
+use super::preferences::use_stored;
 
 /// Cycles through the system, light and dark themes.
 #[component]

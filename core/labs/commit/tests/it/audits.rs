@@ -1,7 +1,7 @@
 //! Cost and crash recovery of audits, clocks, Raft groups, Calvin and escrow.
 
 use shardlab_base::Time;
-use shardlab_lab_commit::{Process, fact};
+use shardlab_lab_commit::{Process, inspect};
 use shardlab_runtime::session::Session;
 use shardlab_testkit::{events, metric, metric_millionths, run, violations};
 
@@ -18,7 +18,7 @@ fn parallel_commits_save_one_consensus_round() {
     for (n, replicas) in [(2, 3), (5, 3), (3, 5)] {
         // Columns: message delays and consensus rounds until the response, inter-group messages,
         // forced rounds, total rounds.
-        for (protocol, delays, rounds, messages, forced, all) in [
+        for (protocol, delays, rounds, messages, forced_rounds, total_rounds) in [
             ("two-phase", 4, 2, 4 * n, 2 * n + 1, Some(2 * n + 2)),
             ("two-phase, client-coordinated", 2, 1, 4 * n, 2 * n + 1, Some(2 * n)),
             ("parallel", 4, 1, 3 * n, n, Some(2 * n)),
@@ -39,11 +39,15 @@ fn parallel_commits_save_one_consensus_round() {
                 "{scenario}"
             );
             assert_eq!(metric(&session, "transfer-messages"), messages, "{scenario}");
-            assert_eq!(metric(&session, "transfer-writes"), forced, "{scenario}");
-            let late = events(&session).into_iter().filter(|it| it.at.0 >= 200_000);
-            let appends =
-                late.filter(|it| it.kind == "sent" && it.text.contains("append")).count() as i64;
-            assert!(all.is_none_or(|all| appends == all * (replicas - 1)), "{appends}\n{scenario}");
+            assert_eq!(metric(&session, "transfer-writes"), forced_rounds, "{scenario}");
+            let transfer_events = events(&session).into_iter().filter(|it| it.at.0 >= 200_000);
+            let appends = transfer_events
+                .filter(|it| it.kind == "sent" && it.text.contains("append"))
+                .count() as i64;
+            assert!(
+                total_rounds.is_none_or(|total_rounds| appends == total_rounds * (replicas - 1)),
+                "{appends}\n{scenario}"
+            );
         }
     }
 }
@@ -57,14 +61,15 @@ fn assert_survives_every_crash_point(options: &str, invariants: &str) {
         single_transfer(options, 2, &extra).replace("at 10ms pay 60", "at 30ms pay 40")
     };
     let baseline = events(&run(LABS, &build_scenario("")));
-    let until = if options.contains("timeout") { 90_000 } else { 60_000 };
-    let during = baseline.iter().filter(|it| (30_000..until).contains(&it.at.0));
-    let mut crash_points: Vec<_> =
-        during.flat_map(|it| [(&it.node_name, it.at.0), (&it.node_name, it.at.0 + 1)]).collect();
+    let window_end_micros = if options.contains("timeout") { 90_000 } else { 60_000 };
+    let window_events = baseline.iter().filter(|it| (30_000..window_end_micros).contains(&it.at.0));
+    let mut crash_points: Vec<_> = window_events
+        .flat_map(|it| [(&it.node_name, it.at.0), (&it.node_name, it.at.0 + 1)])
+        .collect();
     crash_points.retain(|(node, _)| !node.is_empty());
     crash_points.sort_unstable();
     crash_points.dedup();
-    let mut outcomes = [0, 0];
+    let mut outcome_counts = [0, 0];
     for (node, at) in &crash_points {
         let is_replica = options.contains("replicas") && *node != "c";
         for restart_at in [Some(at + 2_000), (!is_replica).then_some(at + 900_000)] {
@@ -74,23 +79,31 @@ fn assert_survives_every_crash_point(options: &str, invariants: &str) {
             let mut session = run(LABS, &scenario);
             assert_eq!(violations(&session), NO_VIOLATIONS, "{scenario}");
             session.seek(Time(2_400_000));
-            let bank = session.views::<Process>().find_map(fact::bank).expect("the scenario declares a bank");
+            let bank = session
+                .views::<Process>()
+                .find_map(inspect::bank)
+                .expect("the scenario declares a bank");
             let balance = bank.shards[1].accounts.last().expect("n2 has account 2").balance;
             assert!(balance == 101 || balance == 141, "account 2 has {balance}\n{scenario}");
             let sums = bank.shards.iter().map(|it| it.accounts.iter().map(|it| it.balance).sum());
-            assert_eq!(bank.audit, sums.collect::<Vec<i64>>(), "{scenario}");
-            outcomes[usize::from(balance == 141)] += 1;
+            assert_eq!(bank.audit_subtotals, sums.collect::<Vec<i64>>(), "{scenario}");
+            outcome_counts[usize::from(balance == 141)] += 1;
         }
     }
-    println!("{options}: [aborted, committed] = {outcomes:?}");
-    assert!(outcomes[0] > 0 && outcomes[1] > 0, "{options}: {outcomes:?}");
+    println!("{options}: [aborted, committed] = {outcome_counts:?}");
+    assert!(outcome_counts[0] > 0 && outcome_counts[1] > 0, "{options}: {outcome_counts:?}");
 }
 
 const AUDIT_INVARIANTS: &str = "expect consistent-audits\nexpect fresh-audits\n";
 
 #[test]
-fn audits_see_one_snapshot_after_a_crash_at_any_moment() {
-    for protocol in ["two-phase", "percolator", "two-phase, client-coordinated", "percolator, client-coordinated"] {
+fn audits_are_consistent_at_every_crash_point() {
+    for protocol in [
+        "two-phase",
+        "percolator",
+        "two-phase, client-coordinated",
+        "percolator, client-coordinated",
+    ] {
         for clock in ["snapshot-reads", "hybrid 2ms", "commit-wait 2ms"] {
             assert_survives_every_crash_point(&format!("{protocol}, {clock}"), AUDIT_INVARIANTS);
         }
@@ -117,13 +130,13 @@ fn raft_groups_survive_permanent_replica_crash() {
 }
 
 #[test]
-fn shares_add_up_after_a_crash_at_any_moment() {
+fn shared_account_converges_at_every_crash_point() {
     assert_survives_every_crash_point("escrow, timeout 40ms", "expect stock-drift = 0\n");
     assert_survives_every_crash_point("counters, timeout 40ms", "expect stock-drift = 0\n");
 }
 
 #[test]
-fn a_commit_waits_twice_the_bound_and_an_oracle_costs_two_round_trips() {
+fn commit_wait_costs_twice_the_clock_error_and_oracle_two_round_trips() {
     let latency = |options: &str| {
         metric_millionths(
             &run(LABS, &single_transfer(options, 2, "disk sync 0ms\nend 1s\n")),
@@ -138,7 +151,7 @@ fn a_commit_waits_twice_the_bound_and_an_oracle_costs_two_round_trips() {
 /// n1 serves an audit and crashes. The auditor's clock is ahead, so n1's own clock would put its
 /// vote below that read.
 #[test]
-fn a_shard_votes_above_a_read_that_it_answered_before_a_crash() {
+fn vote_timestamp_exceeds_read_served_before_crash() {
     let scenario = "transfers 2 shards, 2 accounts, two-phase, hybrid 1ms
         link c n2 latency 100ms
         skew c 1s
@@ -155,13 +168,15 @@ fn a_shard_votes_above_a_read_that_it_answered_before_a_crash() {
 /// commit timestamp itself, even after a crash. An audit between the two clock values must see all
 /// of the transfer or none.
 #[test]
-fn shards_in_doubt_find_one_timestamp_for_a_parallel_commit() {
-    for (ahead, crashed) in [("n1", ""), ("n2", ""), ("n1", "n1"), ("n1", "n2"), ("n2", "n1")] {
+fn in_doubt_shards_derive_same_parallel_commit_timestamp() {
+    for (fast_clock_node, crashed) in
+        [("n1", ""), ("n2", ""), ("n1", "n1"), ("n1", "n2"), ("n2", "n1")]
+    {
         let crash = format!("at 200ms crash {crashed}\nat 300ms restart {crashed}");
         let scenario = format!(
             "transfers 2 shards, 2 accounts, parallel, hybrid 1ms
             network latency 10ms
-            skew {ahead} 3s
+            skew {fast_clock_node} 3s
             at 100ms pay 30 from 1 to 2
             at 125ms crash coordinator
             {}
@@ -177,8 +192,11 @@ fn shards_in_doubt_find_one_timestamp_for_a_parallel_commit() {
         assert_eq!(violations(&session), NO_VIOLATIONS, "{scenario}");
         for (at, sums) in [(3_000_000, [100, 100]), (5_000_000, [70, 130])] {
             session.seek(Time(at));
-            let bank = session.views::<Process>().find_map(fact::bank).expect("the scenario declares a bank");
-            assert_eq!(bank.audit, sums, "{scenario}");
+            let bank = session
+                .views::<Process>()
+                .find_map(inspect::bank)
+                .expect("the scenario declares a bank");
+            assert_eq!(bank.audit_subtotals, sums, "{scenario}");
         }
     }
 }
@@ -186,7 +204,7 @@ fn shards_in_doubt_find_one_timestamp_for_a_parallel_commit() {
 /// n1 is partitioned and has a slow clock, so it still acts as leader while its group commits a
 /// transfer. The auditor hears only from n1.
 #[test]
-fn a_deposed_leader_answers_no_audit() {
+fn deposed_leader_does_not_serve_audit_reads() {
     let scenario = "transfers 2 shards, 2 accounts, two-phase, 3 replicas
         clock n1 drift -50%
         at 50ms partition n3 n4 -> c
@@ -260,24 +278,26 @@ fn escrow_refuses_beyond_its_share_until_it_is_granted_more() {
         at 20ms pay 20 from 1 to 2
         at 1s pay 20 from 1 to 2";
     assert_eq!(bank_violations(&format!("{scenario}\nexpect transferred = 2")), NO_VIOLATIONS);
-    let counted = scenario.replace("escrow", "counters");
-    assert_eq!(bank_violations(&format!("{counted}\nexpect transferred = 3")), NO_VIOLATIONS);
+    let with_counters = scenario.replace("escrow", "counters");
+    assert_eq!(bank_violations(&format!("{with_counters}\nexpect transferred = 3")), NO_VIOLATIONS);
 }
 
 #[test]
 fn counters_diverge_in_partition_and_converge_after_heal() {
-    let build_scenario = |extra: &str| {
+    let run_partitioned = |extra: &str| {
         let pay = "at 10ms pay 70 from 1 to 2\nat 1s pay 60 from 1 to 3";
         run(
             LABS,
-            &format!("transfers 2 shards, counters\nat 1ms partition n1 | n2\n{pay}\n{extra}end 3s\n"),
+            &format!(
+                "transfers 2 shards, counters\nat 1ms partition n1 | n2\n{pay}\n{extra}end 3s\n"
+            ),
         )
     };
-    let found =
-        |extra| ["stock-drift", "oversold"].map(|word| metric(&build_scenario(extra), word));
-    assert_eq!(found(""), [70, 30]);
-    assert_eq!(found("at 2s heal\n"), [0, 30]);
-    assert_eq!(found("at 500ms heal\n"), [0, 0]);
+    let drift_and_overdraft =
+        |extra| ["stock-drift", "oversold"].map(|name| metric(&run_partitioned(extra), name));
+    assert_eq!(drift_and_overdraft(""), [70, 30]);
+    assert_eq!(drift_and_overdraft("at 2s heal\n"), [0, 30]);
+    assert_eq!(drift_and_overdraft("at 500ms heal\n"), [0, 0]);
 }
 
 /// The read reaches n2 after the versions it needs have been evicted.

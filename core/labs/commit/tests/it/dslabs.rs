@@ -59,15 +59,15 @@ fn transactions_test04_to_test06_put_get_isolation() {
 
 #[test]
 fn transactions_test07_constant_movement() {
-    use crate::migration::{accounts, balances_from_trace};
+    use crate::migration::{balances_from_trace, final_accounts};
     for network in [RELIABLE, LOSSY] {
-        let script =
-            "expect consistent-audits\nexpect no-orphaned-locks\nexpect relocated > 0\nexpect misrouted > 0";
+        let script = "expect consistent-audits\nexpect no-orphaned-locks\nexpect relocated > 0\nexpect misrouted > 0";
         let topology =
             "3 shards, 3 replicas, 5 clients, 2 movers, 1 auditor, timeout 60ms, until 4s";
         let session = run_bank(1, network, topology, script);
-        let found: Vec<i64> = accounts(&session).iter().map(|(_, _, balance)| *balance).collect();
-        assert_eq!(found, balances_from_trace(&session, 12, 100));
+        let balances: Vec<i64> =
+            final_accounts(&session).iter().map(|(_, _, balance)| *balance).collect();
+        assert_eq!(balances, balances_from_trace(&session, 12, 100));
     }
 }
 

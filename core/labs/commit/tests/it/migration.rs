@@ -1,6 +1,6 @@
 //! Account migration concurrent with transfers.
 
-use shardlab_lab_commit::{Process, fact};
+use shardlab_lab_commit::{Process, inspect};
 use shardlab_runtime::session::Session;
 use shardlab_testkit::{events, metric_millionths, run, violations};
 
@@ -22,14 +22,17 @@ fn run_checked(scenario: &str) -> Session {
 }
 
 /// Final account number, shard number and balance of every account, sorted.
-pub(crate) fn accounts(session: &Session) -> Vec<(u32, usize, i64)> {
-    let bank = session.final_views::<Process>().find_map(fact::bank).expect("the scenario declares a bank");
-    let of_shards = (1..).zip(&bank.shards).flat_map(|(shard, it)| {
-        it.accounts.iter().map(move |account| (account.number, shard, account.balance))
+pub(crate) fn final_accounts(session: &Session) -> Vec<(u32, usize, i64)> {
+    let bank = session
+        .final_views::<Process>()
+        .find_map(inspect::bank)
+        .expect("the scenario declares a bank");
+    let rows = (1..).zip(&bank.shards).flat_map(|(shard, shard_view)| {
+        shard_view.accounts.iter().map(move |account| (account.number, shard, account.balance))
     });
-    let mut all: Vec<_> = of_shards.collect();
-    all.sort_unstable();
-    all
+    let mut sorted_rows: Vec<_> = rows.collect();
+    sorted_rows.sort_unstable();
+    sorted_rows
 }
 
 /// Computes the expected balances by replaying the committed transfers.
@@ -50,7 +53,9 @@ pub(crate) fn balances_from_trace(
         let name = event.text.strip_suffix(" is committed").filter(|it| it.starts_with("transfer"));
         let Some(legs) = name.and_then(|name| requested.remove(name)) else { continue };
         let numbers: Vec<usize> = legs.split(' ').filter_map(|word| word.parse().ok()).collect();
-        let [amount, from, to] = numbers[..] else { panic!("expected a two-account transfer, found {legs}") };
+        let [amount, from, to] = numbers[..] else {
+            panic!("expected a two-account transfer, found {legs}")
+        };
         balances[from - 1] -= amount as i64;
         balances[to - 1] += amount as i64;
     }
@@ -65,11 +70,11 @@ fn migration_keeps_balance_and_redirects_clients() {
         "{BANK}\nat 100ms pay 30 from 1 to 2\nat 200ms relocate 1 to n2\nat 300ms relocate 1 to n3\n\
          at 400ms crash c\nat 450ms restart c\nat 500ms pay 70 from 1 to 2\nat 600ms pay 1 from 1 to 2\nend 2s"
     ));
-    assert_eq!(accounts(&session), [(1, 3, 0), (2, 2, 200), (3, 3, 100)]);
+    assert_eq!(final_accounts(&session), [(1, 3, 0), (2, 2, 200), (3, 3, 100)]);
     // The restarted clients have no location cache and are redirected from n1 via n2 to n3.
-    let counted =
+    let counts =
         ["relocated", "misrouted", "transferred"].map(|it| metric_millionths(&session, it));
-    assert_eq!(counted, [2_000_000, 2_000_000, 2_000_000]);
+    assert_eq!(counts, [2_000_000, 2_000_000, 2_000_000]);
 }
 
 #[test]
@@ -78,21 +83,27 @@ fn migration_back_succeeds_and_to_same_shard_is_noop() {
         "{BANK}, until 50ms\nat 100ms relocate 1 to n2\nat 200ms relocate 1 to n1\nat 300ms relocate 1 to n1\n\
          at 400ms pay 5 from 1 to 3\nend 2s"
     ));
-    assert_eq!(accounts(&session), [(1, 1, 95), (2, 2, 100), (3, 3, 105)]);
+    assert_eq!(final_accounts(&session), [(1, 1, 95), (2, 2, 100), (3, 3, 105)]);
     assert_eq!(metric_millionths(&session, "relocated"), 2_000_000);
 }
 
 /// Sweeps the migration's start time from before the transfer to after it.
 #[test]
 fn concurrent_migration_and_transfer_both_commit() {
-    for options in ["", ", lock-wait", ", lock-order", ", shard-coordinated", ", client-coordinated", ", hybrid 1ms"]
-    {
+    for options in [
+        "",
+        ", lock-wait",
+        ", lock-order",
+        ", shard-coordinated",
+        ", client-coordinated",
+        ", hybrid 1ms",
+    ] {
         for at in (88_000..112_000).step_by(500) {
             let session = run_checked(&format!(
                 "{BANK}{options}\nat 100ms pay 30 from 1 to 2\nat {at}us relocate 2 to n1\nend 3s"
             ));
             assert_eq!(
-                accounts(&session),
+                final_accounts(&session),
                 [(1, 1, 70), (2, 1, 130), (3, 3, 100)],
                 "{options} {at}"
             );
@@ -113,9 +124,9 @@ fn migration_is_atomic_at_every_crash_point() {
                     let scenario = format!(
                         "{scenario}at {at}us crash {node}\nat {restart_at}us restart {node}\nat 2s pay 70 from 1 to 3\nend 4s"
                     );
-                    let found = accounts(&run_checked(&scenario));
-                    assert_eq!(found[1..], [(2, 2, 130), (3, 3, 170)], "{scenario}");
-                    match found[0] {
+                    let placements = final_accounts(&run_checked(&scenario));
+                    assert_eq!(placements[1..], [(2, 2, 130), (3, 3, 170)], "{scenario}");
+                    match placements[0] {
                         (1, 1, 0) => stayed += 1,
                         (1, 2, 0) => moved += 1,
                         other => panic!("{other:?}\n{scenario}"),
@@ -123,7 +134,9 @@ fn migration_is_atomic_at_every_crash_point() {
                 }
             }
         }
-        println!("two-phase{options}: the account stayed {stayed} times and migrated {moved} times");
+        println!(
+            "two-phase{options}: the account stayed {stayed} times and migrated {moved} times"
+        );
         assert!(stayed > 0 && moved > 20);
     }
 }
@@ -152,7 +165,7 @@ fn invalid_migration_is_reported_at_its_line() {
 fn drained_shard_can_be_shut_down() {
     let script = "at 100ms relocate 1 to n2\nat 200ms crash n1\nat 300ms pay 5 from 1 to 3\nend 2s";
     let session = run_checked(&format!("{BANK}\n{script}"));
-    assert_eq!(accounts(&session), [(1, 2, 95), (2, 2, 100), (3, 3, 105)]);
+    assert_eq!(final_accounts(&session), [(1, 2, 95), (2, 2, 100), (3, 3, 105)]);
     // Migration messages do not count toward transfer cost.
     assert_eq!(metric_millionths(&session, "transfer-messages"), 8_000_000);
 }

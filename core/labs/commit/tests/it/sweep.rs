@@ -1,7 +1,7 @@
 //! Every commit protocol keeps its invariants under random faults.
 
 use shardlab_base::{Rng, Time};
-use shardlab_lab_commit::{Process, fact};
+use shardlab_lab_commit::{Process, inspect};
 use shardlab_runtime::session::Session;
 use shardlab_runtime::session::benchmark::run_events;
 use shardlab_testkit::{bugs, counters, run, scale};
@@ -33,7 +33,7 @@ const BANKS: [&str; 9] = [
 
 /// The length is coprime with the periods of `FAULT_MIXES` and `NETWORKS`, so consecutive seeds
 /// cover all combinations.
-const AUDITED: [&str; 23] = [
+const AUDITED_OPTIONS: [&str; 23] = [
     "two-phase, snapshot-reads",
     "percolator, snapshot-reads",
     "percolator, hybrid 20ms, shard-coordinated",
@@ -59,7 +59,7 @@ const AUDITED: [&str; 23] = [
     "3 replicas, escrow, stock 2000",
 ];
 
-const MIGRATING: [&str; 7] = [
+const MIGRATION_OPTIONS: [&str; 7] = [
     "two-phase, snapshot-reads, 2 movers",
     "two-phase, hybrid 20ms, shard-coordinated, 1 mover",
     "two-phase, lock-wait, commit-wait 20ms, 2 movers",
@@ -69,7 +69,7 @@ const MIGRATING: [&str; 7] = [
     "3 replicas, two-phase, shard-coordinated, 1 mover",
 ];
 
-const PARALLEL_SNAPSHOTS: [&str; 5] = [
+const PARALLEL_SNAPSHOT_OPTIONS: [&str; 5] = [
     "parallel, hybrid 20ms",
     "parallel, hybrid 20ms, shard-coordinated, across 3",
     "parallel, hybrid 20ms, client-coordinated",
@@ -93,22 +93,22 @@ const NETWORKS: [&str; 3] = [
 
 /// Crashes of the coordinator and oracle, which the nemesis does not target.
 fn coordinator_crashes(seed: u64, bank: &str) -> String {
-    let (mut rng, mut scenario, mut at) = (Rng::derive(seed, 0x7466), String::new(), 300);
-    let has = |words: &[&str]| words.iter().any(|word| bank.contains(word));
-    let first = match () {
-        () if has(&["client-coordinated"]) => "c",
-        () if has(&["shard-coordinated", "escrow", "counters"]) => "n1",
+    let (mut rng, mut scenario, mut at_millis) = (Rng::derive(seed, 0x7466), String::new(), 300);
+    let has_any_option = |options: &[&str]| options.iter().any(|option| bank.contains(option));
+    let coordinator = match () {
+        () if has_any_option(&["client-coordinated"]) => "c",
+        () if has_any_option(&["shard-coordinated", "escrow", "counters"]) => "n1",
         () => "coordinator",
     };
-    let uses_oracle =
-        has(&["percolator", "snapshot-reads"]) && !has(&["hybrid", "commit-wait", "calvin"]);
-    let other = if uses_oracle { "oracle" } else { first };
-    while at < 5_000 {
-        at += rng.between(200, 2_000);
-        let name = if rng.below(2) == 0 { first } else { other };
-        let restart_at = at + rng.between(1, 900);
-        scenario += &format!("at {at}ms crash {name}\nat {restart_at}ms restart {name}\n");
-        at = restart_at;
+    let uses_oracle = has_any_option(&["percolator", "snapshot-reads"])
+        && !has_any_option(&["hybrid", "commit-wait", "calvin"]);
+    let second_target = if uses_oracle { "oracle" } else { coordinator };
+    while at_millis < 5_000 {
+        at_millis += rng.between(200, 2_000);
+        let name = if rng.below(2) == 0 { coordinator } else { second_target };
+        let restart_at = at_millis + rng.between(1, 900);
+        scenario += &format!("at {at_millis}ms crash {name}\nat {restart_at}ms restart {name}\n");
+        at_millis = restart_at;
     }
     scenario
 }
@@ -122,11 +122,15 @@ fn fault_scenario(seed: u64, bank: &str, extra: &str) -> String {
         SCENARIO_TEMPLATE.replace("MIX", mix).replace("NETWORK", network),
     );
     // Audits count as transactions, and are serializable only with snapshot reads.
-    let has = |words: &[&str]| words.iter().any(|word| bank.contains(word));
-    let has_snapshots = has(&["snapshot-reads", "20ms"]) || !has(&["auditors"]);
-    let is_serial = has_snapshots && !has(&["saga", "queued"]);
-    let serial = if is_serial { "expect serializable-transfers\n" } else { "" };
-    format!("seed {seed}\n{bank}\n{extra}{fault_scenario}{serial}{coordinator_crashes}")
+    let has_any_option = |options: &[&str]| options.iter().any(|option| bank.contains(option));
+    let has_snapshots =
+        has_any_option(&["snapshot-reads", "20ms"]) || !has_any_option(&["auditors"]);
+    let is_serializable = has_snapshots && !has_any_option(&["saga", "queued"]);
+    let serializability_expectation =
+        if is_serializable { "expect serializable-transfers\n" } else { "" };
+    format!(
+        "seed {seed}\n{bank}\n{extra}{fault_scenario}{serializability_expectation}{coordinator_crashes}"
+    )
 }
 
 /// Adds audits and clock jumps within the bound. The `mix` nemesis exceeds the bound, so audits may
@@ -139,9 +143,9 @@ fn audited_scenario(seed: u64, options: &str, extra: &str) -> String {
     let mut rng = Rng::derive(seed, 0x636c);
     for node in ["n1", "n2", "n3", "c"].iter().filter(|_| has_clocks) {
         let mut offset = 0;
-        for at in [100, 1_500, 3_000, 4_500] {
+        for at_millis in [100, 1_500, 3_000, 4_500] {
             let next = rng.between(0, 40) as i64 - 20;
-            scenario += &format!("at {at}ms skew {node} {}ms\n", next - offset);
+            scenario += &format!("at {at_millis}ms skew {node} {}ms\n", next - offset);
             offset = next;
         }
     }
@@ -168,28 +172,33 @@ const FAULTS_END: Time = Time(7_000_000);
 fn extend_for_late_message(scenario: &str) -> Option<String> {
     let mut session = run_events(LABS, scenario, u32::MAX);
     session.seek(FAULTS_END);
-    let last = session.snapshot().in_flight.iter().map(|it| it.due).max()?;
-    let late = Some(last.since(FAULTS_END).0 / 1_000_000).filter(|seconds| *seconds >= 3)?;
+    let last_arrival = session.snapshot().in_flight.iter().map(|it| it.due).max()?;
+    let extra_seconds =
+        Some(last_arrival.since(FAULTS_END).0 / 1_000_000).filter(|seconds| *seconds >= 3)?;
     let end = session.end().0 / 1_000_000;
-    let scenario =
-        scenario.replace(&format!("end      {end}s"), &format!("end      {}s", end + late));
-    Some(
-        scenario
-            .replace("from 12s until 14s", &format!("from {}s until {}s", 12 + late, 14 + late)),
-    )
+    let scenario = scenario
+        .replace(&format!("end      {end}s"), &format!("end      {}s", end + extra_seconds));
+    Some(scenario.replace(
+        "from 12s until 14s",
+        &format!("from {}s until {}s", 12 + extra_seconds, 14 + extra_seconds),
+    ))
 }
 
 /// Whether nothing is partial or queued, every account exists once, and the last audit matches the
 /// final state.
 fn has_recovered(session: &mut Session) -> bool {
     session.seek(session.end());
-    let bank = session.views::<Process>().find_map(fact::bank).expect("the scenario declares a bank");
+    let bank =
+        session.views::<Process>().find_map(inspect::bank).expect("the scenario declares a bank");
     let sums = bank.shards.iter().map(|it| it.accounts.iter().map(|it| it.balance).sum());
     let sums: Vec<i64> = sums.collect();
     let is_idle = bank.shards.iter().all(|it| it.queued == 0);
-    let numbers = crate::migration::accounts(session).into_iter().map(|(number, ..)| number);
-    let has_all_accounts = bank.stock.is_some() || numbers.eq(1..=12);
-    is_idle && has_all_accounts && sums.iter().sum::<i64>() == bank.total && bank.audit == sums
+    let numbers = crate::migration::final_accounts(session).into_iter().map(|(number, ..)| number);
+    let has_all_accounts = bank.shared_account.is_some() || numbers.eq(1..=12);
+    is_idle
+        && has_all_accounts
+        && sums.iter().sum::<i64>() == bank.total
+        && bank.audit_subtotals == sums
 }
 
 /// Returns the number of committed transfers and the violations.
@@ -199,10 +208,10 @@ fn run_scenario(scenario: &str) -> (u64, Vec<String>) {
     let verdicts = session.verdicts().into_iter();
     // Heavy faults may leave an invariant untested. Serializability must be tested once transfers
     // commit, unless an account is shared.
-    let has_order =
+    let expects_serializability =
         committed > 10 && !scenario.contains("escrow") && !scenario.contains("counters");
     let must_be_tested =
-        |invariant: &str| has_order && invariant.contains("serializable-transfers");
+        |invariant: &str| expects_serializability && invariant.contains("serializable-transfers");
     let failures = verdicts
         .filter(|it| it.holds != Some(true) && (!it.is_untested() || must_be_tested(&it.text)));
     let mut failures: Vec<_> = failures.map(|it| format!("{}: {}", it.text, it.reason)).collect();
@@ -235,7 +244,8 @@ fn final_imbalance(scenario: &str) -> Option<u64> {
 #[test]
 fn events_lost_in_failover_leave_no_imbalance() {
     for seed in [19, 42, 62, 88] {
-        let fault_scenario = audited_scenario(seed, AUDITED[seed as usize % AUDITED.len()], "");
+        let fault_scenario =
+            audited_scenario(seed, AUDITED_OPTIONS[seed as usize % AUDITED_OPTIONS.len()], "");
         assert_eq!(final_imbalance(&fault_scenario), Some(0), "{fault_scenario}");
     }
 }
@@ -258,21 +268,25 @@ fn random_faults_conserve_money_and_release_locks() {
 #[test]
 fn random_faults_keep_audits_correct_and_groups_recover() {
     sweep(&scale::seeds(8, 1..=90), |seed| {
-        audited_scenario(seed, AUDITED[seed as usize % AUDITED.len()], "")
+        audited_scenario(seed, AUDITED_OPTIONS[seed as usize % AUDITED_OPTIONS.len()], "")
     });
 }
 
 #[test]
 fn random_faults_lose_no_migrating_account() {
     sweep(&scale::seeds(5, 1..=30), |seed| {
-        audited_scenario(seed, MIGRATING[seed as usize % MIGRATING.len()], "")
+        audited_scenario(seed, MIGRATION_OPTIONS[seed as usize % MIGRATION_OPTIONS.len()], "")
     });
 }
 
 #[test]
 fn random_faults_keep_parallel_commit_snapshots_consistent() {
     sweep(&scale::seeds(5, 1..=30), |seed| {
-        audited_scenario(seed, PARALLEL_SNAPSHOTS[seed as usize % PARALLEL_SNAPSHOTS.len()], "")
+        audited_scenario(
+            seed,
+            PARALLEL_SNAPSHOT_OPTIONS[seed as usize % PARALLEL_SNAPSHOT_OPTIONS.len()],
+            "",
+        )
     });
 }
 
@@ -281,7 +295,7 @@ fn sweep(seeds: &[u64], fault_scenario: fn(u64) -> String) {
     let scenario_for = |seed| {
         let scenario = fault_scenario(seed);
         let exposes_partial_state =
-            ["saga", "calvin", "queued", "escrow"].iter().any(|word| scenario.contains(word));
+            ["saga", "calvin", "queued", "escrow"].iter().any(|option| scenario.contains(option));
         if exposes_partial_state { scenario } else { scenario + "expect inconsistent-time = 0ms\n" }
     };
     let [transfers] = shardlab_testkit::sweep(seeds, |seed| {
@@ -306,11 +320,11 @@ fn planted_bugs_are_detected() {
     ] {
         // A slow sync widens the window between sending and durability.
         let bug = format!("bug {bug_name}\ndisk sync 40ms\n");
-        let failures =
+        let fails =
             |seed: &u64| !run_scenario(&fault_scenario(*seed, BANKS[bank], &bug)).1.is_empty();
-        let found = (1..=60).find(failures);
-        println!("{bug_name}: found with seed {found:?}");
-        let seed = found.unwrap_or_else(|| panic!("{bug_name} was not found in 60 seeds"));
+        let failing_seed = (1..=60).find(fails);
+        println!("{bug_name}: found with seed {failing_seed:?}");
+        let seed = failing_seed.unwrap_or_else(|| panic!("{bug_name} was not found in 60 seeds"));
         bugs::assert_shrinks_when_soaking(LABS, &fault_scenario(seed, BANKS[bank], &bug));
     }
 }
@@ -322,7 +336,11 @@ fn audit_anomalies_and_replicated_bugs_are_detected() {
         ("two-phase", "expect consistent-audits", "consistent-audits"),
         ("calvin", "expect consistent-audits", "consistent-audits"),
         ("queued", "expect fresh-audits", "fresh-audits"),
-        ("percolator, hybrid 20ms, shard-coordinated", "bug wall-clock-timestamps", "consistent-audits"),
+        (
+            "percolator, hybrid 20ms, shard-coordinated",
+            "bug wall-clock-timestamps",
+            "consistent-audits",
+        ),
         ("parallel, hybrid 20ms", "bug wall-clock-timestamps", "consistent-audits"),
         ("percolator, hybrid 20ms", "skew c -100ms", "fresh-audits"),
         ("percolator, commit-wait 20ms", "bug no-commit-wait", "fresh-audits"),
@@ -332,12 +350,13 @@ fn audit_anomalies_and_replicated_bugs_are_detected() {
         ("3 replicas, two-phase", "bug skip-coordinator-recovery", "atomic-commit"),
         ("3 replicas, two-phase", "bug prepare-unlogged", "bank-total"),
     ] {
-        let violated =
+        let violations_for =
             |seed| run_scenario(&audited_scenario(seed, options, &format!("{extra}\n"))).1;
-        let found = (1..=60).find(|seed| violated(*seed).iter().any(|it| it.contains(invariant)));
-        println!("{options}, {extra}: found with seed {found:?}");
-        let seed =
-            found.unwrap_or_else(|| panic!("{options}, {extra}: {invariant} held for 60 seeds"));
+        let failing_seed =
+            (1..=60).find(|seed| violations_for(*seed).iter().any(|it| it.contains(invariant)));
+        println!("{options}, {extra}: found with seed {failing_seed:?}");
+        let seed = failing_seed
+            .unwrap_or_else(|| panic!("{options}, {extra}: {invariant} held for 60 seeds"));
         if extra.starts_with("bug") {
             bugs::assert_shrinks_when_soaking(
                 LABS,

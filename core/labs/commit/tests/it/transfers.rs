@@ -31,7 +31,8 @@ pub(crate) fn single_transfer(protocol: &str, shards: u32, extra: &str) -> Strin
 fn protocol_costs_match_literature() {
     for shards in 2..=7_u32 {
         let n = i64::from(shards);
-        let session = run(LABS, &single_transfer("two-phase, shard-coordinated", shards, "end 1s\n"));
+        let session =
+            run(LABS, &single_transfer("two-phase, shard-coordinated", shards, "end 1s\n"));
         assert_eq!(violations(&session), Vec::<String>::new());
         assert_eq!(metric_millionths(&session, "transferred"), 1_000_000);
         assert_eq!(
@@ -64,9 +65,9 @@ fn protocol_costs_match_literature() {
             "{n} shards"
         );
         // Percolator also forces the primary's commit.
-        let primary = run(LABS, &single_transfer("percolator", shards, "end 1s\n"));
+        let percolator = run(LABS, &single_transfer("percolator", shards, "end 1s\n"));
         assert_eq!(
-            metric_millionths(&primary, "transfer-writes"),
+            metric_millionths(&percolator, "transfer-writes"),
             (n + 1) * 1_000_000,
             "{n} shards"
         );
@@ -100,10 +101,13 @@ fn cost_formulas_and_imbalance_match_measurements() {
             .final_views::<Process>()
             .find_map(TransferCost::from_view)
             .expect("a transfer committed");
-        let expected = cost.formulas.expect("the protocol has cost formulas").map(|(_, count)| i64::from(count) * 1_000_000);
-        let found =
+        let expected = cost
+            .formulas
+            .expect("the protocol has cost formulas")
+            .map(|(_, count)| i64::from(count) * 1_000_000);
+        let actual =
             ["transfer-messages", "transfer-writes"].map(|name| metric_millionths(&session, name));
-        assert_eq!((cost.shards, found), ((shards, shards), expected), "{options}");
+        assert_eq!((cost.shards, actual), ((shards, shards), expected), "{options}");
     }
     for (from, to, expected) in [("1 2 3", "4", Some(20)), ("1 2", "3 4", None)] {
         let pay = format!("at 10ms pay 30 from {from} to {to}");
@@ -126,8 +130,11 @@ fn cost_formulas_and_imbalance_match_measurements() {
     for (options, peak) in [("two-phase", 0), ("saga", 60)] {
         let session = run(LABS, &single_transfer(options, 2, "end 1s\n"));
         let view = session.final_views::<Process>().next().expect("the scenario declares a bank");
-        let imbalance =
-            view.lab_metrics().expect("the bank has metrics").imbalance_series(view.cluster.now()).peaks;
+        let imbalance = view
+            .lab_metrics()
+            .expect("the bank has metrics")
+            .imbalance_series(view.cluster.now())
+            .peaks;
         assert_eq!(
             (imbalance[0], imbalance.iter().max(), imbalance.last()),
             (0, Some(&peak), Some(&0)),
@@ -152,7 +159,7 @@ fn money_is_conserved_at_every_crash_point() {
     for protocol in PROTOCOLS {
         for shards in [2, 3] {
             let baseline = run(LABS, &single_transfer(protocol, shards, "end 1s\n"));
-            let mut nodes: Vec<String> = (1..=shards).map(|at| format!("n{at}")).collect();
+            let mut nodes: Vec<String> = (1..=shards).map(|number| format!("n{number}")).collect();
             nodes.push("coordinator".to_owned());
             nodes.extend((protocol == "percolator").then(|| "oracle".to_owned()));
             let (mut runs, mut blocked, mut committed) = (0, 0, 0);
@@ -167,10 +174,11 @@ fn money_is_conserved_at_every_crash_point() {
                         let extra = format!("{crash}{restart}end 6s\n{invariant}");
                         let scenario = single_transfer(protocol, shards, &extra);
                         let session = run(LABS, &scenario);
-                        let violated = violations(&session);
-                        assert!(violated.is_empty(), "{scenario}\n{violated:#?}");
+                        let failures = violations(&session);
+                        assert!(failures.is_empty(), "{scenario}\n{failures:#?}");
                         runs += 1;
-                        blocked += u32::from(metric_millionths(&session, "in-doubt-time") > 1_000_000);
+                        blocked +=
+                            u32::from(metric_millionths(&session, "in-doubt-time") > 1_000_000);
                         committed += u32::from(metric_millionths(&session, "transferred") > 0);
                     }
                 }
@@ -203,18 +211,18 @@ fn anomaly(scenario: &str) -> Option<String> {
 fn all_protocols_but_sagas_are_serializable() {
     for protocol in PROTOCOLS {
         let bank = format!("transfers 3 shards, 6 accounts = 1000, 8 clients, {protocol}");
-        let found = anomaly(&format!("network latency 1ms..9ms\n{bank}\nend 3s"));
+        let actual = anomaly(&format!("network latency 1ms..9ms\n{bank}\nend 3s"));
         let is_saga = ["saga", "queued"].contains(&protocol);
         assert_eq!(
-            found.as_ref().map(|it| it.contains("G1c")),
+            actual.as_ref().map(|it| it.contains("G1c")),
             is_saga.then_some(true),
-            "{found:?}"
+            "{actual:?}"
         );
     }
 }
 
 #[test]
-fn each_anomaly_across_shards_is_named() {
+fn cross_shard_anomalies_are_classified() {
     let bank = "network latency 2ms\nend 1s\ntransfers 4 shards, 8 accounts = 100";
     for (extra, expected) in [
         (
@@ -230,12 +238,12 @@ fn each_anomaly_across_shards_is_named() {
             "audit 1.1 read a total of 830 instead of 800",
         ),
     ] {
-        let found = anomaly(&format!("{bank}, {extra}")).unwrap_or_default();
-        assert!(found.contains(expected), "{found}\n{extra}");
+        let actual = anomaly(&format!("{bank}, {extra}")).unwrap_or_default();
+        assert!(actual.contains(expected), "{actual}\n{extra}");
     }
     // A compensated step that no transfer read is not an anomaly.
-    let unseen = "saga\nat 10ms pay 90 from 2 to 3\nat 100ms pay 100 from 1 2 to 4\nat 500ms pay 5 from 1 to 3";
-    assert_eq!(anomaly(&format!("{bank}, {unseen}")), None);
+    let unread_compensation = "saga\nat 10ms pay 90 from 2 to 3\nat 100ms pay 100 from 1 2 to 4\nat 500ms pay 5 from 1 to 3";
+    assert_eq!(anomaly(&format!("{bank}, {unread_compensation}")), None);
 }
 
 #[test]
@@ -269,10 +277,14 @@ fn compensating_saga_never_resumes() {
 #[test]
 fn request_to_earlier_incarnation_is_not_restarted() {
     for protocol in ["two-phase", "percolator", "parallel"] {
-        let (oracle, quick) = (protocol == "percolator", "latency 2ms, duplicate 0%\n");
-        let mut links = format!("link coordinator n1 {quick}link coordinator n2 {quick}");
-        links += &format!("link n1 n2 {quick}");
-        links += &if oracle { format!("link coordinator oracle {quick}") } else { String::new() };
+        let (has_oracle, fast_link) = (protocol == "percolator", "latency 2ms, duplicate 0%\n");
+        let mut links = format!("link coordinator n1 {fast_link}link coordinator n2 {fast_link}");
+        links += &format!("link n1 n2 {fast_link}");
+        links += &if has_oracle {
+            format!("link coordinator oracle {fast_link}")
+        } else {
+            String::new()
+        };
         for seed in 1..=40 {
             let scenario = format!(
                 "seed {seed}
@@ -338,31 +350,32 @@ fn queued_transfer_responds_after_last_debit() {
 #[test]
 fn invariants_detect_partial_commits_and_leaked_locks() {
     let assert_violates = |scenario: &str, invariant: &str| {
-        let violated = bank_violations(&format!("{scenario}\nexpect no-orphaned-locks"));
+        let failures = bank_violations(&format!("{scenario}\nexpect no-orphaned-locks"));
         assert!(
-            violated.iter().any(|it| it.contains(invariant)),
-            "expected a violation of {invariant}, found {violated:?}\n{scenario}"
+            failures.iter().any(|it| it.contains(invariant)),
+            "expected a violation of {invariant}, found {failures:?}\n{scenario}"
         );
     };
     let bank = "transfers 3 shards, 6 accounts = 100,";
-    let forgets = format!(
+    let abandoned_saga = format!(
         "bug skip-coordinator-recovery\n{bank} saga
         at 100ms pay 30 from 1 to 2
         when n1 applied crash coordinator
         after 100ms restart coordinator"
     );
-    assert_violates(&forgets, "atomic-commit");
-    let heuristic = format!(
+    assert_violates(&abandoned_saga, "atomic-commit");
+    let heuristic_abort = format!(
         "{bank} two-phase
         at 100ms pay 30 from 1 to 2
         when n2 prepared partition coordinator -> n2
         every 50ms from 200ms until 2s pay 1 from 3 to 6
         at 3s resolve n2 abort"
     );
-    assert_violates(&heuristic, "atomic-commit");
-    let waits =
-        format!("{bank} parallel, shard-coordinated\nat 50ms crash n2\nat 100ms pay 30 from 1 to 2\n");
-    assert_violates(&waits, "no-orphaned-locks");
+    assert_violates(&heuristic_abort, "atomic-commit");
+    let blocked_participant = format!(
+        "{bank} parallel, shard-coordinated\nat 50ms crash n2\nat 100ms pay 30 from 1 to 2\n"
+    );
+    assert_violates(&blocked_participant, "no-orphaned-locks");
 }
 
 const ONE_TRANSFER: &str =
@@ -372,12 +385,15 @@ const ONE_TRANSFER: &str =
 fn lost_prepare_violates_atomicity_and_response() {
     let scenario = format!("{ONE_TRANSFER}when n2 prepared crash n2\nat 1s restart n2\n");
     assert_eq!(bank_violations(&scenario), Vec::<String>::new());
-    let found = bank_violations(&format!("{scenario}bug prepare-unlogged")).concat();
-    assert!(found.contains("atomic-commit") && found.contains("outcome-matches-reply"), "{found}");
+    let actual = bank_violations(&format!("{scenario}bug prepare-unlogged")).concat();
+    assert!(
+        actual.contains("atomic-commit") && actual.contains("outcome-matches-reply"),
+        "{actual}"
+    );
 }
 
 #[test]
-fn a_shard_is_in_doubt_from_its_vote_on() {
+fn in_doubt_time_is_measured_from_the_vote() {
     let crash = "when n2 prepared crash coordinator\nat 400ms restart coordinator";
     let session = run(LABS, &format!("{ONE_TRANSFER}{crash}\nend 2s\n"));
     assert_eq!(
@@ -388,9 +404,9 @@ fn a_shard_is_in_doubt_from_its_vote_on() {
 
 #[test]
 fn resolve_warns_if_nothing_is_prepared() {
-    let remarks =
+    let warnings =
         run(LABS, &format!("{ONE_TRANSFER}at 1s resolve n2 abort\nend 2s\n")).runtime_warnings();
-    assert!(remarks.iter().any(|it| it.line == 3 && it.message.contains("nothing to resolve")));
+    assert!(warnings.iter().any(|it| it.line == 3 && it.message.contains("nothing to resolve")));
 }
 
 /// Account 2 receives 5 and prepares a debit of 9; n2 crashes while both records are being written.
@@ -422,7 +438,7 @@ fn unknown_account_is_rejected() {
 
 /// Both accounts are on n1, so there is no other participant to query.
 #[test]
-fn a_parallel_commit_on_one_shard_ends_without_its_coordinator() {
+fn single_shard_parallel_commit_survives_coordinator_crash() {
     let scenario = "transfers 3 shards, 6 accounts = 100, parallel
         at 100ms pay 30 from 1 to 4
         when n1 prepared crash coordinator
@@ -458,8 +474,11 @@ fn silent_loss_appears_in_imbalance_metrics() {
         let session =
             run(LABS, &format!("{bank}\nat 100ms pay 30 from 1 to 2\n{script}\nend 3s\n"));
         let view = session.final_views::<Process>().next().expect("the scenario declares a bank");
-        let imbalance =
-            view.lab_metrics().expect("the bank has metrics").imbalance_series(view.cluster.now()).peaks;
+        let imbalance = view
+            .lab_metrics()
+            .expect("the bank has metrics")
+            .imbalance_series(view.cluster.now())
+            .peaks;
         assert_eq!((imbalance[0], imbalance.last()), (0, Some(&30)), "{script}");
         assert!(metric_millionths(&session, "inconsistent-time") > 0, "{script}");
     }

@@ -6,20 +6,22 @@ use shardlab_testkit::{metric_millionths, run_strict};
 use crate::LABS;
 
 /// Runs a scenario and returns a metric in millionths.
-fn final_metric(scenario: &str, name: &str) -> i64 {
+fn final_metric_millionths(scenario: &str, name: &str) -> i64 {
     metric_millionths(&run_strict(LABS, scenario), name)
 }
 
 #[test]
 fn extreme_clock_skew_does_not_panic() {
     for skew in ["300000000s", "-300000000s", "9000000000000s", "-9000000000000s"] {
-        for kind in IdScheme::ALL {
+        for scheme in IdScheme::ALL {
             let scenario = format!(
                 "ids {}, 2 nodes, 1000/s each, 400 ids\nat 50ms skew n1 {skew}\nend 2s\n",
-                kind.name()
+                scheme.name()
             );
-            let (generated, rejected) =
-                (final_metric(&scenario, "ids"), final_metric(&scenario, "refused"));
+            let (generated, rejected) = (
+                final_metric_millionths(&scenario, "ids"),
+                final_metric_millionths(&scenario, "refused"),
+            );
             assert!(generated >= 200_000_000, "{scenario}: {generated}, {rejected}");
             assert!(generated + rejected <= 400_000_000, "{scenario}");
         }
@@ -29,18 +31,18 @@ fn extreme_clock_skew_does_not_panic() {
 #[test]
 fn counter_survives_crash_but_snowflake_can_collide() {
     let crash = "at 500ms crash n1\nat 600ms skew n1 -300ms\nat 700ms restart n1\nend 5s\n";
-    let count = format!("ids auto-increment, 1 node, 1000/s each, 2000 ids\n{crash}");
-    assert_eq!(final_metric(&count, "collisions"), 0);
-    assert!(final_metric(&count, "ids") >= 1_990_000_000);
+    let counter_scenario = format!("ids auto-increment, 1 node, 1000/s each, 2000 ids\n{crash}");
+    assert_eq!(final_metric_millionths(&counter_scenario, "collisions"), 0);
+    assert!(final_metric_millionths(&counter_scenario, "ids") >= 1_990_000_000);
     // Snowflake keeps its last timestamp only in memory, which is why deployments wait at startup.
-    let snow = format!("ids snowflake, 1 node, 1000/s each, 2000 ids\n{crash}");
-    assert!(final_metric(&snow, "collisions") > 50_000_000);
+    let snowflake_scenario = format!("ids snowflake, 1 node, 1000/s each, 2000 ids\n{crash}");
+    assert!(final_metric_millionths(&snowflake_scenario, "collisions") > 50_000_000);
 }
 
 #[test]
 fn extreme_settings_run_to_completion() {
     let scenario = "ids uuidv4, 1000 nodes, 10000000/s each, 100000 ids, pages of 2\nend 1s\n";
-    assert_eq!(final_metric(scenario, "ids"), 100_000_000_000);
+    assert_eq!(final_metric_millionths(scenario, "ids"), 100_000_000_000);
     let scenario = "ids discord, 1 node, 0.001/s each, 100000 ids\nend 20s\n";
-    assert_eq!(final_metric(scenario, "ids"), 0);
+    assert_eq!(final_metric_millionths(scenario, "ids"), 0);
 }

@@ -20,17 +20,19 @@ fn incremental_analysis_matches_single_pass() {
     }
     while !incremental.compute(1_000) {}
     for cluster in [0, 1] {
-        let (one, other) =
-            (analysis_view(incremental.site(cluster)), analysis_view(single_pass.site(cluster)));
-        assert!(one.as_ref().is_some_and(|it| it.keys == 60_000 && it.nodes.len() == 5));
-        assert_eq!(one, other);
+        let (actual, expected) = (
+            analysis_view(incremental.cluster_nodes(cluster)),
+            analysis_view(single_pass.cluster_nodes(cluster)),
+        );
+        assert!(actual.as_ref().is_some_and(|it| it.keys == 60_000 && it.nodes.len() == 5));
+        assert_eq!(actual, expected);
         assert_eq!(
-            sample_keys(incremental.site(cluster), 1_000),
-            sample_keys(single_pass.site(cluster), 1_000)
+            sample_keys(incremental.cluster_nodes(cluster), 1_000),
+            sample_keys(single_pass.cluster_nodes(cluster), 1_000)
         );
     }
     // An edit reuses the results that it does not affect.
     incremental.edit(&SCENARIO.replace("at 1s join n5\n", "at 1s join n5\nat 2s join n6\n"));
     while !incremental.compute(1_000) {}
-    assert!(analysis_view(incremental.site(0)).is_some_and(|it| it.nodes.len() == 6));
+    assert!(analysis_view(incremental.cluster_nodes(0)).is_some_and(|it| it.nodes.len() == 6));
 }

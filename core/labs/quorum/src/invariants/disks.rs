@@ -32,8 +32,8 @@ impl QuorumChecker {
         let state = self.key_state(&record.key);
         state.holders.retain(|(holder, _)| *holder != node);
         state.purged.join(record.cells.context());
-        let last = newest(&record.cells).map_or(Version(0), |cell| cell.version);
-        state.max_purged_version = state.max_purged_version.max(last);
+        let purged_version = newest(&record.cells).map_or(Version(0), |cell| cell.version);
+        state.max_purged_version = state.max_purged_version.max(purged_version);
         let replaced = &state.replaced;
         state.acked.retain(|acked| !has_acked_write(&record.cells, acked, replaced));
         self.update_divergence(&record.key, at);
@@ -42,50 +42,53 @@ impl QuorumChecker {
     /// Applies a destructive `change` to every key and counts the lost copies. `detected` is true
     /// for a wipe, which the node notices.
     fn apply_loss(&mut self, seq: u32, detected: bool, change: impl Fn(&mut KeyState)) {
-        let (mut lost, mut losses) = (Vec::new(), 0);
-        let pending = self.pending_write_disks();
+        let (mut lost_keys, mut lost_copies) = (Vec::new(), 0);
+        let pending_disks_before = self.pending_write_disks();
         self.keys.for_each_mut(|state| {
-            let disks = |state: &KeyState| -> Vec<Vec<NodeId>> {
-                let has = |acked: &AckedWrite| {
+            let disks_per_write = |state: &KeyState| -> Vec<Vec<NodeId>> {
+                let disks_with_write = |acked: &AckedWrite| {
                     state.disks(|cells| has_acked_write(cells, acked, &state.replaced))
                 };
-                state.acked.iter().map(has).collect()
+                state.acked.iter().map(disks_with_write).collect()
             };
-            let before = disks(state);
-            let disk_counts = |state: &KeyState| -> Vec<DiskCounts> {
-                let last = state
-                    .last
-                    .iter()
-                    .map(|last| last.copies.count_on_disks(&state.holders, last.dot));
-                let deleted = state.deleted.iter();
-                last.chain(
-                    deleted.map(|it| it.copies.count_on_disks(&state.holders, it.deleted_by)),
-                )
-                .collect()
-            };
+            let before = disks_per_write(state);
+            let disk_counts =
+                |state: &KeyState| -> Vec<DiskCounts> {
+                    let last = state
+                        .last_write
+                        .iter()
+                        .map(|last| last.quorum.count_on_disks(&state.holders, last.dot));
+                    let deleted = state.deleted.iter();
+                    last.chain(deleted.map(|delete| {
+                        delete.quorum.count_on_disks(&state.holders, delete.deleted_by)
+                    }))
+                    .collect()
+                };
             let counts_before = disk_counts(state);
             change(state);
             let counts_after = disk_counts(state);
-            let last = state.last.iter_mut().map(|last| &mut last.copies);
-            let copies = last.chain(state.deleted.iter_mut().map(|deleted| &mut deleted.copies));
+            let last = state.last_write.iter_mut().map(|last| &mut last.quorum);
+            let copies = last.chain(state.deleted.iter_mut().map(|deleted| &mut deleted.quorum));
             for ((copies, before), after) in copies.zip(counts_before).zip(counts_after) {
                 copies.record_loss(before, after, detected);
             }
-            let after = disks(state);
+            let after = disks_per_write(state);
             for ((acked, before), after) in state.acked.iter_mut().zip(before).zip(after) {
-                let newly_lost = record_losses(&mut acked.lost, &before, &after);
-                losses += newly_lost;
+                let newly_lost = record_losses(&mut acked.lost_on, &before, &after);
+                lost_copies += newly_lost;
                 if newly_lost > 0 && after.is_empty() {
-                    lost.push(state.key.clone());
+                    lost_keys.push(state.key.clone());
                 }
             }
         });
-        self.coverage.losses += losses;
+        self.coverage.lost_copies += lost_copies;
         let after = self.pending_write_disks();
-        for ((pending, before), after) in self.pending.values_mut().zip(pending).zip(after) {
-            record_losses(&mut pending.lost, &before, &after);
+        for ((pending, before), after) in
+            self.pending.values_mut().zip(pending_disks_before).zip(after)
+        {
+            record_losses(&mut pending.lost_on, &before, &after);
         }
-        for key in lost {
+        for key in lost_keys {
             self.check_durability(&key, seq);
         }
     }
@@ -122,19 +125,19 @@ impl QuorumChecker {
         at: Time,
         seq: u32,
     ) {
-        let found: BTreeMap<(u64, &str), &Rc<Cells>> = records
+        let recovered: BTreeMap<(u64, &str), &Rc<Cells>> = records
             .iter()
             .map(|record| ((record.key.position(), record.key.text()), &record.cells))
             .collect();
         self.apply_loss(seq, detected, |state| {
             state.holders.retain(|(holder, _)| *holder != node);
-            if let Some(cells) = found.get(&(state.key.position(), state.key.text())) {
+            if let Some(cells) = recovered.get(&(state.key.position(), state.key.text())) {
                 state.holders.push((node, (*cells).clone()));
             }
-            let survives = |number: u64| hints.iter().any(|(stored_id, _)| *stored_id == number);
+            let survives = |hint_id: u64| hints.iter().any(|(stored_id, _)| *stored_id == hint_id);
             state
                 .hints
-                .retain(|(hint_holder, number, _)| *hint_holder != node || survives(*number));
+                .retain(|(hint_holder, hint_id, _)| *hint_holder != node || survives(*hint_id));
         });
         let keys: Vec<Key> = self.keys.iter().map(|state| state.key.clone()).collect();
         for key in keys {
@@ -154,15 +157,15 @@ impl QuorumChecker {
         }
         state.acked.retain(|acked| !lost.iter().any(|lost| lost.dot == acked.dot));
         let (unexcused, excused): (Vec<_>, Vec<_>) =
-            lost.iter().partition(|acked| (acked.lost.len() as u32) < acked.copies);
-        self.coverage.total_losses += excused.len() as u64;
+            lost.iter().partition(|acked| (acked.lost_on.len() as u32) < acked.copies);
+        self.coverage.excused_lost_writes += excused.len() as u64;
         for acked in unexcused {
             let message = format!(
                 "a write of {} acknowledged with {} copies is on no disk, although disk faults \
                  destroyed only {}",
                 key.text(),
                 acked.copies,
-                acked.lost.len()
+                acked.lost_on.len()
             );
             self.report_violation(QuorumInvariant::Durability, seq, message);
         }
@@ -171,9 +174,9 @@ impl QuorumChecker {
     pub(super) fn update_divergence(&mut self, key: &Key, at: Time) {
         let state = self.key_state(key);
         let before = state.divergent_since;
-        let agrees = state.is_converged();
-        state.divergent_since = if agrees { None } else { Some(before.unwrap_or(at)) };
-        match (before, agrees) {
+        let is_converged = state.is_converged();
+        state.divergent_since = if is_converged { None } else { Some(before.unwrap_or(at)) };
+        match (before, is_converged) {
             (None, false) => self.divergent_count += 1,
             (Some(since), true) => {
                 self.divergent_count -= 1;

@@ -9,7 +9,7 @@ use shardlab_quorum::level::overlaps;
 /// The copies of an acknowledged write: overall and, for `LOCAL_QUORUM`, within one region.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct WriteQuorum {
-    all: CopyCount,
+    overall: CopyCount,
     /// The replicas in the coordinator's region, and the copies among them.
     local: Option<(Rc<[NodeId]>, CopyCount)>,
 }
@@ -44,20 +44,20 @@ impl CopyCount {
 /// Number of disks that hold a write: overall and within the region of its local quorum.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct DiskCounts {
-    all: u32,
+    overall: u32,
     local: u32,
 }
 
 impl WriteQuorum {
     pub(super) fn new(acked: u32, local: Option<(Rc<[NodeId]>, u32)>) -> Self {
         Self {
-            all: CopyCount::new(acked),
+            overall: CopyCount::new(acked),
             local: local.map(|(replicas, acked)| (replicas, CopyCount::new(acked))),
         }
     }
 
     pub(super) fn acked(&self) -> u32 {
-        self.all.acked
+        self.overall.acked
     }
 
     /// Counts the disks whose causal context covers `dot`.
@@ -66,11 +66,11 @@ impl WriteQuorum {
         let local = self.local.as_ref().map_or(0, |(replicas, _)| {
             covering().filter(|(holder, _)| replicas.contains(holder)).count() as u32
         });
-        DiskCounts { all: covering().count() as u32, local }
+        DiskCounts { overall: covering().count() as u32, local }
     }
 
     pub(super) fn record_loss(&mut self, before: DiskCounts, after: DiskCounts, detected: bool) {
-        self.all.record_loss(before.all.saturating_sub(after.all), detected);
+        self.overall.record_loss(before.overall.saturating_sub(after.overall), detected);
         if let Some((_, local)) = &mut self.local {
             local.record_loss(before.local.saturating_sub(after.local), detected);
         }
@@ -81,14 +81,14 @@ impl WriteQuorum {
         &self,
         read_quorum: u32,
         local: Option<&Rc<[NodeId]>>,
-        all: usize,
+        replica_count: usize,
     ) -> bool {
         let read_quorum = read_quorum as usize;
         let intersects_locally = |(replicas, count): &(Rc<[NodeId]>, CopyCount)| {
             local == Some(replicas)
                 && overlaps(read_quorum, count.guaranteed() as usize, replicas.len())
         };
-        overlaps(read_quorum, self.all.guaranteed() as usize, all)
+        overlaps(read_quorum, self.overall.guaranteed() as usize, replica_count)
             || self.local.as_ref().is_some_and(intersects_locally)
     }
 }

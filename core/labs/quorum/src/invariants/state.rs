@@ -13,7 +13,7 @@ use shardlab_storage::{Key, Keyed, Version};
 pub(super) struct LastWrite {
     pub(super) version: Version,
     pub(super) dot: Dot,
-    pub(super) copies: WriteQuorum,
+    pub(super) quorum: WriteQuorum,
     pub(super) is_delete: bool,
 }
 
@@ -22,7 +22,7 @@ pub(super) struct LastWrite {
 pub(super) struct DeletedVersion {
     pub(super) version: Version,
     pub(super) deleted_by: Dot,
-    pub(super) copies: WriteQuorum,
+    pub(super) quorum: WriteQuorum,
 }
 
 /// An acknowledged write that no acknowledged write has superseded.
@@ -35,7 +35,7 @@ pub(super) struct AckedWrite {
     /// Disks that the coordinator claimed: replicas plus hints.
     pub(super) copies: u32,
     /// Nodes that lost the write and have not recovered it.
-    pub(super) lost: Vec<NodeId>,
+    pub(super) lost_on: Vec<NodeId>,
 }
 
 /// One coordinator's application of a write.
@@ -58,7 +58,7 @@ pub(super) struct KeyState {
     pub(super) acked: Vec<AckedWrite>,
     pub(super) pending_writes: u32,
     pub(super) writes_started: u32,
-    pub(super) last: Option<LastWrite>,
+    pub(super) last_write: Option<LastWrite>,
     pub(super) deleted: Vec<DeletedVersion>,
     pub(super) lww: bool,
     /// Union of the writers' causal contexts: every dot that was legitimately superseded.
@@ -87,20 +87,20 @@ pub(super) struct PendingOp {
     /// Quorum size that the client requested.
     pub(super) required: u32,
     /// Whether hints count toward the quorum.
-    pub(super) hints_count: bool,
+    pub(super) counts_hints: bool,
     /// No other write was pending at invocation.
     pub(super) uncontended: bool,
     /// The key's `writes_started` at invocation.
     pub(super) writes_at_start: u32,
     /// For a read, the key's last write at invocation.
-    pub(super) last: Option<LastWrite>,
+    pub(super) last_write: Option<LastWrite>,
     /// For a read, the versions already deleted at invocation.
     pub(super) deleted: Vec<DeletedVersion>,
     pub(super) attempts: Vec<WriteAttempt>,
     /// For `LOCAL_QUORUM`, the replicas whose responses counted.
     pub(super) local_replicas: Option<Rc<[NodeId]>>,
     /// Nodes that lost the write before it was acknowledged.
-    pub(super) lost: Vec<NodeId>,
+    pub(super) lost_on: Vec<NodeId>,
 }
 
 impl PendingOp {
@@ -127,7 +127,7 @@ impl KeyState {
             acked: Vec::new(),
             pending_writes: 0,
             writes_started: 0,
-            last: None,
+            last_write: None,
             deleted: Vec::new(),
             lww: false,
             replaced: VersionVector::default(),
@@ -159,7 +159,7 @@ impl KeyState {
     pub(super) fn mark_restored(&mut self, node: NodeId, cells: &Cells) {
         let replaced = &self.replaced;
         for acked in self.acked.iter_mut().filter(|acked| has_acked_write(cells, acked, replaced)) {
-            acked.lost.retain(|lost| *lost != node);
+            acked.lost_on.retain(|lost| *lost != node);
         }
     }
 
@@ -170,16 +170,16 @@ impl KeyState {
             return;
         }
         let (version, dot, copies) = (cell.version, *dot, replicas.len() as u32);
-        self.acked.push(AckedWrite { version, dot, lww: false, copies, lost: Vec::new() });
+        self.acked.push(AckedWrite { version, dot, lww: false, copies, lost_on: Vec::new() });
     }
 
     pub(super) fn is_converged(&self) -> bool {
         // A purged tombstone is equivalent to a present one.
-        let alive = |node: &NodeId| {
+        let live_values = |node: &NodeId| {
             let cells = self.cells_on(*node)?;
             (!is_tombstone(cells)).then(|| cells.values())
         };
-        let mut replicas = self.replicas.iter().map(alive);
+        let mut replicas = self.replicas.iter().map(live_values);
         let first = replicas.next();
         replicas.all(|values| Some(values) == first)
     }
@@ -213,7 +213,7 @@ pub(super) fn record_losses(lost: &mut Vec<NodeId>, before: &[NodeId], after: &[
 }
 
 pub(super) fn is_on_any_disk(state: &KeyState, acked: &AckedWrite) -> bool {
-    let has = |cells: &Cells| has_acked_write(cells, acked, &state.replaced);
-    let stored = state.holders.iter().any(|(_, cells)| has(cells));
-    stored || state.hints.iter().any(|(_, _, cells)| has(cells))
+    let contains_write = |cells: &Cells| has_acked_write(cells, acked, &state.replaced);
+    let stored = state.holders.iter().any(|(_, cells)| contains_write(cells));
+    stored || state.hints.iter().any(|(_, _, cells)| contains_write(cells))
 }

@@ -20,14 +20,15 @@ use shardlab_quorum::MerkleTree;
 
 pub const MERKLE_DEPTH: u32 = 6;
 /// Page size; the next comparison resumes after the last record sent.
-const MAX_RECORDS: usize = 256;
+const PAGE_RECORDS: usize = 256;
 
 impl Node {
-    pub(super) fn schedule_anti_entropy(&self, first: bool, ctx: &mut ProcessContext<'_>) {
+    pub(super) fn schedule_anti_entropy(&self, is_first_round: bool, ctx: &mut ProcessContext<'_>) {
         if let Some(interval) = self.config.spec.anti_entropy_interval {
             // Jitter staggers nodes that start together.
-            let after = if first { Duration(1 + ctx.rng.below(interval.0)) } else { interval };
-            ctx.set_timer(Timer::AntiEntropy, after);
+            let delay =
+                if is_first_round { Duration(1 + ctx.rng.below(interval.0)) } else { interval };
+            ctx.set_timer(Timer::AntiEntropy, delay);
         }
     }
 
@@ -47,10 +48,10 @@ impl Node {
         peer: NodeId,
         ctx: &ProcessContext<'_>,
     ) -> impl Iterator<Item = &'n Record> {
-        let me = ctx.id;
+        let local_id = ctx.id;
         self.records.iter().filter(move |record| {
             let replicas = self.config.layout.preference_list(&record.key).replicas;
-            replicas.contains(&me) && replicas.contains(&peer)
+            replicas.contains(&local_id) && replicas.contains(&peer)
         })
     }
 
@@ -98,11 +99,11 @@ impl Node {
             let bounds = (after, u64::MAX);
             let records: Rc<[Record]> = self
                 .records_in_leaves(from, &diff.leaves, bounds, ctx)
-                .take(MAX_RECORDS)
+                .take(PAGE_RECORDS)
                 .cloned()
                 .collect();
             let until = match records.last() {
-                Some(last) if records.len() == MAX_RECORDS => last.key.position(),
+                Some(last) if records.len() == PAGE_RECORDS => last.key.position(),
                 Some(_) | None => u64::MAX,
             };
             if until != u64::MAX {
@@ -142,16 +143,18 @@ impl Node {
         records: &[Record],
         ctx: &mut ProcessContext<'_>,
     ) {
-        let theirs: BTreeMap<(u64, &str), &Record> = records
+        let peer_records: BTreeMap<(u64, &str), &Record> = records
             .iter()
             .map(|record| ((record.key.position(), record.key.text()), record))
             .collect();
-        let same = |record: &Record| {
-            theirs.get(&(record.key.position(), record.key.text())).is_some_and(|it| *it == record)
+        let peer_has_record = |record: &Record| {
+            peer_records
+                .get(&(record.key.position(), record.key.text()))
+                .is_some_and(|it| *it == record)
         };
         let local = self.records_in_leaves(from, leaves, bounds, ctx);
         let missing: Vec<Record> =
-            local.filter(|record| !same(record)).take(MAX_RECORDS).cloned().collect();
+            local.filter(|record| !peer_has_record(record)).take(PAGE_RECORDS).cloned().collect();
         if !missing.is_empty() {
             ctx.send(from, Message::MissingRecords { records: missing.into() });
         }

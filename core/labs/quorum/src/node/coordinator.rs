@@ -55,17 +55,17 @@ pub(super) struct PendingPut {
     eligible: Vec<NodeId>,
     needed: u32,
     /// Hints count toward the quorum: the level is `ANY`, or unspecified in a sloppy store.
-    hints_count: bool,
+    counts_hints: bool,
     /// Acknowledgements from all replicas, eligible or not.
-    copies: u32,
+    replica_acks: u32,
     eligible_acks: u32,
     /// Unacknowledged replicas covered by a durable hint.
-    hints: Vec<NodeId>,
+    hinted_replicas: Vec<NodeId>,
     /// Prevents the coordinator's disk from counting twice.
     local_disk_counted: bool,
     replied: bool,
     /// The first timeout has fired and placed hints.
-    hinted: bool,
+    hints_placed: bool,
 }
 
 impl Node {
@@ -75,10 +75,10 @@ impl Node {
         preference: &PreferenceList,
         level: Option<ConsistencyLevel>,
         default_size: u32,
-        me: NodeId,
+        local_id: NodeId,
     ) -> (u32, Vec<NodeId>) {
         let layout = &self.config.layout;
-        let region = layout.region(me);
+        let region = layout.region(local_id);
         let replicas = &preference.replicas;
         let local: Vec<NodeId> =
             replicas.iter().copied().filter(|node| layout.region(*node) == region).collect();
@@ -122,16 +122,16 @@ impl Node {
             replied: false,
         };
         self.gets.insert(token, pending);
-        ctx.set_timer(Timer::QuorumTimeout(token), self.config.spec.quorum_timeout);
-        let me = ctx.id;
-        for &node in targets.iter().filter(|node| **node != me) {
+        ctx.set_timer(Timer::QuorumTimeout { token }, self.config.spec.quorum_timeout);
+        let local_id = ctx.id;
+        for &node in targets.iter().filter(|node| **node != local_id) {
             ctx.send(node, Message::Read { token, key: key.clone() });
         }
-        if targets.contains(&me) && self.is_rebuilt(&key) {
+        if targets.contains(&local_id) && self.is_rebuilt(&key) {
             let cells = self.cells(&key);
-            self.on_read_reply(me, token, &cells, ctx);
-        } else if targets.contains(&me) {
-            self.on_read_refused(me, token, ctx);
+            self.on_read_reply(local_id, token, &cells, ctx);
+        } else if targets.contains(&local_id) {
+            self.on_read_refused(local_id, token, ctx);
         }
     }
 
@@ -145,7 +145,7 @@ impl Node {
         let Some(pending) = self.gets.get_mut(&token) else { return };
         pending.quorum.record_failure(from);
         if pending.quorum.pending().is_empty() {
-            ctx.cancel_timer(Timer::QuorumTimeout(token));
+            ctx.cancel_timer(Timer::QuorumTimeout { token });
             self.finish_get(token, ctx);
         }
     }
@@ -173,7 +173,7 @@ impl Node {
         if all_responded {
             // Repair the local copy before fencing: a write behind the fence could be overtaken by
             // a later step's write and be mistaken for durable.
-            ctx.cancel_timer(Timer::QuorumTimeout(token));
+            ctx.cancel_timer(Timer::QuorumTimeout { token });
             self.finish_get(token, ctx);
         }
         let Some(mut cells) = merged else { return };
@@ -202,14 +202,14 @@ impl Node {
             ctx.trace(QuorumEvent::QuorumFailed { key: pending.key.clone(), received, needed });
             ctx.send(pending.client, Message::Failed { op: pending.op, received, needed });
         }
-        let late =
+        let is_stale_operation =
             ctx.now.since(pending.started_at).0 > STALE_AFTER_TIMEOUTS * spec.quorum_timeout.0;
-        if !spec.read_repair || late {
+        if !spec.read_repair || is_stale_operation {
             return;
         }
-        let blind = self.has_bug(Bug::BlindRepair);
+        let has_blind_repair_bug = self.has_bug(Bug::BlindRepair);
         let mut cells = match &pending.first_response {
-            Some(first_response) if blind => (**first_response).clone(),
+            Some(first_response) if has_blind_repair_bug => (**first_response).clone(),
             _ => pending.quorum.merged(),
         };
         if spec.lww {
@@ -217,10 +217,10 @@ impl Node {
         }
         let record = Record { key: pending.key.clone(), cells: Rc::new(cells) };
         let expired = record.is_expired_tombstone(spec.gc_grace, ctx.wall);
-        let stale: Vec<NodeId> = match blind {
+        let stale: Vec<NodeId> = match has_blind_repair_bug {
             true => {
-                let other = |(_, response): &(NodeId, &Cells)| **response != *record.cells;
-                pending.quorum.responses().filter(other).map(|(node, _)| node).collect()
+                let differs = |(_, response): &(NodeId, &Cells)| **response != *record.cells;
+                pending.quorum.responses().filter(differs).map(|(node, _)| node).collect()
             }
             false => {
                 let mut stale = pending.quorum.stale_replicas();
@@ -236,29 +236,34 @@ impl Node {
             return;
         }
         ctx.trace(QuorumEvent::ReadRepair { key: pending.key, stale: Rc::new(stale.clone()) });
-        let (token, me) = (self.next_token(), ctx.id);
-        for &node in stale.iter().filter(|node| **node != me) {
+        let (token, local_id) = (self.next_token(), ctx.id);
+        for &node in stale.iter().filter(|node| **node != local_id) {
             let (record, reason, hint_target) =
                 (record.clone(), ReplicationReason::Repair, NO_HINT_TARGET);
             let record = Box::new(record);
             ctx.send(node, Message::Replicate { token, record, reason, hint_target });
         }
         // Last, because effects after a disk write wait for it.
-        if stale.contains(&me) {
+        if stale.contains(&local_id) {
             self.merge_record(&record, ReplicationReason::Repair, ctx);
         }
     }
 
-    pub(super) fn put(&mut self, client: NodeId, put: PutRequest, ctx: &mut ProcessContext<'_>) {
-        let PutRequest { op, key, cell, dot, context, level } = put;
+    pub(super) fn coordinate_put(
+        &mut self,
+        client: NodeId,
+        coordinate_put: PutRequest,
+        ctx: &mut ProcessContext<'_>,
+    ) {
+        let PutRequest { op, key, cell, dot, context, level } = coordinate_put;
         if self.puts.values().any(|pending| (pending.client, pending.op) == (client, op)) {
             return;
         }
         let preference = self.config.layout.preference_list(&key);
         let (needed, eligible) =
             self.quorum(&preference, level, self.config.spec.write_quorum(), ctx.id);
-        let any = level == Some(ConsistencyLevel::Any);
-        if needed as usize > eligible.len() && !any {
+        let is_level_any = level == Some(ConsistencyLevel::Any);
+        if needed as usize > eligible.len() && !is_level_any {
             ctx.trace(QuorumEvent::QuorumFailed { key, received: 0, needed });
             ctx.send(client, Message::Failed { op, received: 0, needed });
             return;
@@ -299,22 +304,25 @@ impl Node {
                 fallback_acks: Vec::new(),
                 eligible,
                 needed,
-                hints_count: any || self.config.spec.sloppy && level.is_none(),
-                copies: 0,
+                counts_hints: is_level_any || self.config.spec.sloppy && level.is_none(),
+                replica_acks: 0,
                 eligible_acks: 0,
-                hints: Vec::new(),
+                hinted_replicas: Vec::new(),
                 local_disk_counted: is_replica,
                 replied: false,
-                hinted: false,
+                hints_placed: false,
             },
         );
-        ctx.set_timer(Timer::QuorumTimeout(token), self.config.spec.quorum_timeout);
-        let me = ctx.id;
-        for &replica in preference.replicas.iter().filter(|replica| **replica != me) {
-            let (record, reason, no_target) =
+        ctx.set_timer(Timer::QuorumTimeout { token }, self.config.spec.quorum_timeout);
+        let local_id = ctx.id;
+        for &replica in preference.replicas.iter().filter(|replica| **replica != local_id) {
+            let (record, reason, hint_target) =
                 (record.clone(), ReplicationReason::Write, NO_HINT_TARGET);
             let record = Box::new(record);
-            ctx.send(replica, Message::Replicate { token, record, reason, hint_target: no_target });
+            ctx.send(
+                replica,
+                Message::Replicate { token, record, reason, hint_target: hint_target },
+            );
         }
         if is_replica {
             match is_duplicate {
@@ -322,7 +330,7 @@ impl Node {
                 false => self.store_record(record, ReplicationReason::Write, ctx),
             }
             // Set after the write, so the timer fires once it is durable.
-            ctx.set_timer(Timer::LocalWriteDurable(token), shardlab_base::Duration::ZERO);
+            ctx.set_timer(Timer::LocalWriteDurable { token }, shardlab_base::Duration::ZERO);
         }
         // After the local record write: a step's second write can be overtaken, which is harmless
         // for a hint.
@@ -360,17 +368,17 @@ impl Node {
     }
 
     pub(super) fn on_local_hint_durable(&mut self, token: u32, ctx: &mut ProcessContext<'_>) {
-        let me = ctx.id;
+        let local_id = ctx.id;
         if let Some(put) = self.puts.get_mut(&token)
             && !put.local_disk_counted
             && let waiting = &put.waiting
             && let Some((_, replica)) = put
                 .fallbacks
                 .iter()
-                .find(|(node, replica)| *node == me && waiting.contains(replica))
+                .find(|(node, replica)| *node == local_id && waiting.contains(replica))
         {
             put.local_disk_counted = true;
-            put.hints.push(*replica);
+            put.hinted_replicas.push(*replica);
         }
         self.reply_if_quorum(token, ctx);
     }
@@ -382,22 +390,25 @@ impl Node {
         token: u32,
         ctx: &mut ProcessContext<'_>,
     ) {
-        let strict = self.has_bug(Bug::SloppyStrict);
+        let has_sloppy_strict_bug = self.has_bug(Bug::SloppyStrict);
         let Some(put) = self.puts.get_mut(&token) else { return };
         if let Some(index) = put.waiting.iter().position(|replica| *replica == from) {
             put.waiting.remove(index);
             // Each replica counts once, either directly or through a hint.
-            put.hints.retain(|replica| *replica != from);
-            put.copies += 1;
+            put.hinted_replicas.retain(|replica| *replica != from);
+            put.replica_acks += 1;
             put.eligible_acks += u32::from(put.eligible.contains(&from));
         } else if let Some((_, replica)) = put.fallbacks.iter().find(|(node, _)| *node == from)
             && !put.fallback_acks.contains(&from)
         {
             let replica = *replica;
             put.fallback_acks.push(from);
-            match strict {
-                true => (put.copies, put.eligible_acks) = (put.copies + 1, put.eligible_acks + 1),
-                false if put.waiting.contains(&replica) => put.hints.push(replica),
+            match has_sloppy_strict_bug {
+                true => {
+                    (put.replica_acks, put.eligible_acks) =
+                        (put.replica_acks + 1, put.eligible_acks + 1)
+                }
+                false if put.waiting.contains(&replica) => put.hinted_replicas.push(replica),
                 false => {}
             }
         } else {
@@ -408,15 +419,15 @@ impl Node {
 
     fn reply_if_quorum(&mut self, token: u32, ctx: &mut ProcessContext<'_>) {
         let Some(put) = self.puts.get_mut(&token) else { return };
-        let hints = if put.hints_count { put.hints.len() as u32 } else { 0 };
+        let hints = if put.counts_hints { put.hinted_replicas.len() as u32 } else { 0 };
         if put.eligible_acks + hints >= put.needed && !put.replied {
             put.replied = true;
-            let (op, copies, hints) = (put.op, put.copies, put.hints.len() as u32);
+            let (op, copies, hints) = (put.op, put.replica_acks, put.hinted_replicas.len() as u32);
             ctx.send(put.client, Message::PutReply { op, copies, hints });
         }
         if put.waiting.is_empty() {
             self.puts.remove(&token);
-            ctx.cancel_timer(Timer::QuorumTimeout(token));
+            ctx.cancel_timer(Timer::QuorumTimeout { token });
         }
     }
 
@@ -426,12 +437,13 @@ impl Node {
         self.fail_scan(token, ctx);
         let timeout = self.config.spec.quorum_timeout;
         let Some(put) = self.puts.get_mut(&token) else { return };
-        if !put.hinted {
-            put.hinted = true;
+        if !put.hints_placed {
+            put.hints_placed = true;
             // After a long pause, a fresh hint would extend the life of an old write.
-            let late = ctx.now.since(put.started_at).0 > STALE_AFTER_TIMEOUTS * timeout.0;
-            let unresponsive = if late { Vec::new() } else { put.waiting.clone() };
-            ctx.set_timer(Timer::QuorumTimeout(token), timeout);
+            let is_stale_operation =
+                ctx.now.since(put.started_at).0 > STALE_AFTER_TIMEOUTS * timeout.0;
+            let unresponsive = if is_stale_operation { Vec::new() } else { put.waiting.clone() };
+            ctx.set_timer(Timer::QuorumTimeout { token }, timeout);
             for replica in unresponsive {
                 self.suspect(replica);
                 self.place_hint(token, replica, ctx);
@@ -441,7 +453,7 @@ impl Node {
         if let Some(put) = self.puts.remove(&token)
             && !put.replied
         {
-            let hints = if put.hints_count { put.hints.len() as u32 } else { 0 };
+            let hints = if put.counts_hints { put.hinted_replicas.len() as u32 } else { 0 };
             let (received, needed) = (put.eligible_acks + hints, put.needed);
             ctx.trace(QuorumEvent::QuorumFailed { key: put.record.key, received, needed });
             ctx.send(put.client, Message::Failed { op: put.op, received, needed });
@@ -464,12 +476,13 @@ impl Node {
             return;
         }
         let (key, record, counts_for_quorum) =
-            (put.record.key.clone(), put.record.clone(), put.hints_count);
-        let others = self.config.layout.preference_list(&key).fallbacks;
-        let taken = |node: &NodeId| put.fallbacks.iter().any(|(other, _)| other == node);
-        let free = |node: &&NodeId| !taken(node) && !self.suspects.contains(node);
-        let spare = others.iter().find(|node| free(node) && **node != ctx.id).copied();
-        let fallback = spare.filter(|_| sloppy).unwrap_or(ctx.id);
+            (put.record.key.clone(), put.record.clone(), put.counts_hints);
+        let candidates = self.config.layout.preference_list(&key).fallbacks;
+        let is_used = |node: &NodeId| put.fallbacks.iter().any(|(other, _)| other == node);
+        let is_available = |node: &&NodeId| !is_used(node) && !self.suspects.contains(node);
+        let candidate =
+            candidates.iter().find(|node| is_available(node) && **node != ctx.id).copied();
+        let fallback = candidate.filter(|_| sloppy).unwrap_or(ctx.id);
         if let Some(put) = self.puts.get_mut(&token) {
             put.fallbacks.push((fallback, replica));
         }
@@ -478,7 +491,7 @@ impl Node {
             let record = Box::new(record);
             ctx.send(fallback, Message::Replicate { token, record, reason, hint_target: replica });
         } else if self.store_hint(replica, record, counts_for_quorum, ctx) {
-            ctx.set_timer(Timer::LocalHintDurable(token), shardlab_base::Duration::ZERO);
+            ctx.set_timer(Timer::LocalHintDurable { token }, shardlab_base::Duration::ZERO);
         }
     }
 }

@@ -44,14 +44,14 @@ impl Node {
         let was_empty = self.hints.is_empty();
         // The TTL runs from `since`, so `Time::NEVER` prevents expiry. A sloppy store's hint TTL is
         // already infinite.
-        let since =
+        let ttl_start =
             if counts_for_quorum && !self.config.spec.sloppy { Time::NEVER } else { ctx.now };
-        let Some(number) = self.hints.store(replica, record.clone(), (since, ctx.now)) else {
+        let Some(hint_id) = self.hints.store(replica, record.clone(), (ttl_start, ctx.now)) else {
             return false;
         };
-        let hint = Hint { target: replica, since, payload: record.clone(), id: number };
+        let hint = Hint { target: replica, ttl_start, payload: record.clone(), id: hint_id };
         self.persist(Write::Hint(Box::new(hint)), ctx);
-        ctx.trace(QuorumEvent::HintStored { number, replica, record: Rc::new(record) });
+        ctx.trace(QuorumEvent::HintStored { hint_id, replica, record: Rc::new(record) });
         if was_empty {
             ctx.set_timer(Timer::Handoff, HANDOFF_INTERVAL);
         }
@@ -74,7 +74,7 @@ impl Node {
 
     fn expire_hints(&mut self, ctx: &mut ProcessContext<'_>) {
         let (ttl, now) = (self.config.spec.effective_hint_ttl(), ctx.now);
-        self.drop_hints(|hint| now.since(hint.since) > ttl, ctx);
+        self.drop_hints(|hint| now.since(hint.ttl_start) > ttl, ctx);
     }
 
     /// Replaces the hints that `tombstone` shadows. Returns true only if no hint for its key is
@@ -88,9 +88,9 @@ impl Node {
         let key_hints: Vec<Hint<Record>> = key_hints.cloned().collect();
         // A recently sent value may still be in flight.
         let grace = self.config.spec.gc_grace;
-        let sent = self.hint_sent_at.get(&tombstone.key.position());
-        let is_quiet = sent.is_none_or(|at| ctx.now.since(*at) > grace);
-        let is_free = key_hints.is_empty() && is_quiet;
+        let last_sent_at = self.hint_sent_at.get(&tombstone.key.position());
+        let none_in_flight = last_sent_at.is_none_or(|at| ctx.now.since(*at) > grace);
+        let can_purge = key_hints.is_empty() && none_in_flight;
         for mut hint in key_hints {
             let mut cells = (*tombstone.cells).clone();
             cells.merge(&hint.payload.cells);
@@ -102,11 +102,11 @@ impl Node {
             }
             hint.payload.cells = Rc::new(cells);
             self.hints.replace(hint.id, hint.payload.clone());
-            let (number, replica, record) = (hint.id, hint.target, Rc::new(hint.payload.clone()));
+            let (hint_id, replica, record) = (hint.id, hint.target, Rc::new(hint.payload.clone()));
             self.persist(Write::Hint(Box::new(hint)), ctx);
-            ctx.trace(QuorumEvent::HintStored { number, replica, record });
+            ctx.trace(QuorumEvent::HintStored { hint_id, replica, record });
         }
-        is_free
+        can_purge
     }
 
     fn drop_hints(
@@ -115,15 +115,15 @@ impl Node {
         ctx: &mut ProcessContext<'_>,
     ) {
         let dropped = self.hints.iter().filter(|hint| predicate(hint));
-        let numbers: Vec<u64> = dropped.map(|hint| hint.id).collect();
-        if numbers.is_empty() {
+        let hint_ids: Vec<u64> = dropped.map(|hint| hint.id).collect();
+        if hint_ids.is_empty() {
             return;
         }
-        for number in &numbers {
-            self.hints.acknowledge(*number);
-            self.persist(Write::RemoveHint(*number), ctx);
+        for hint_id in &hint_ids {
+            self.hints.acknowledge(*hint_id);
+            self.persist(Write::RemoveHint { hint_id: *hint_id }, ctx);
         }
-        ctx.trace(QuorumEvent::HintsExpired { numbers: numbers.into() });
+        ctx.trace(QuorumEvent::HintsExpired { hint_ids: hint_ids.into() });
     }
 
     /// Sends each replica a batch of its hints, or a single probe if it is suspected.
@@ -139,21 +139,21 @@ impl Node {
                 .pending_for(replica, limit, ctx.now)
                 .map(|hint| (hint.id, hint.payload.clone()))
                 .collect();
-            for (number, record) in due {
-                let in_flight = self.handoffs.iter().find(|(_, sent_id)| **sent_id == number);
+            for (hint_id, record) in due {
+                let in_flight = self.handoffs.iter().find(|(_, sent_id)| **sent_id == hint_id);
                 let token = match in_flight.map(|(token, _)| *token) {
                     Some(token) => token,
                     None => self.next_token(),
                 };
-                self.handoffs.insert(token, number);
+                self.handoffs.insert(token, hint_id);
                 if !is_tombstone(&record.cells) {
                     self.hint_sent_at.insert(record.key.position(), ctx.now);
                 }
-                let (reason, no_target) = (ReplicationReason::Handoff, NO_HINT_TARGET);
+                let (reason, hint_target) = (ReplicationReason::Handoff, NO_HINT_TARGET);
                 let record = Box::new(record);
                 ctx.send(
                     replica,
-                    Message::Replicate { token, record, reason, hint_target: no_target },
+                    Message::Replicate { token, record, reason, hint_target: hint_target },
                 );
             }
         }
@@ -161,14 +161,15 @@ impl Node {
     }
 
     pub(super) fn on_hint_delivered(&mut self, token: u32, ctx: &mut ProcessContext<'_>) {
-        let Some(number) = self.handoffs.remove(&token) else { return };
-        let found = self.hints.iter().find(|hint| hint.id == number);
-        let Some((replica, key)) = found.map(|hint| (hint.target, hint.payload.key.clone())) else {
+        let Some(hint_id) = self.handoffs.remove(&token) else { return };
+        let delivered = self.hints.iter().find(|hint| hint.id == hint_id);
+        let Some((replica, key)) = delivered.map(|hint| (hint.target, hint.payload.key.clone()))
+        else {
             return;
         };
-        self.hints.acknowledge(number);
-        self.persist(Write::RemoveHint(number), ctx);
-        ctx.trace(QuorumEvent::HintDelivered { number, replica, key });
+        self.hints.acknowledge(hint_id);
+        self.persist(Write::RemoveHint { hint_id }, ctx);
+        ctx.trace(QuorumEvent::HintDelivered { hint_id, replica, key });
         if self.hints.iter().any(|hint| hint.target == replica) && self.handoffs.is_empty() {
             // The replica is reachable, so send the next batch immediately.
             self.deliver_hints(ctx);

@@ -35,12 +35,12 @@ impl Node {
         (from, count): (Key, u16),
         ctx: &mut ProcessContext<'_>,
     ) {
-        let (token, me) = (self.next_token(), ctx.id);
+        let (token, local_id) = (self.next_token(), ctx.id);
         let layout = &self.config.layout;
         let replicas = layout.preference_list(&from).replicas.len() as u32;
         let needed = layout.nodes().count() as u32 + self.config.spec.read_quorum() - replicas;
-        ctx.set_timer(Timer::QuorumTimeout(token), self.config.spec.quorum_timeout);
-        for node in layout.nodes().filter(|node| *node != me) {
+        ctx.set_timer(Timer::QuorumTimeout { token }, self.config.spec.quorum_timeout);
+        for node in layout.nodes().filter(|node| *node != local_id) {
             ctx.send(node, Message::ReadRange { token, from: from.clone(), count });
         }
         let local = self.read_range(&from, count);
@@ -49,7 +49,7 @@ impl Node {
             PendingScan { client, op, from, count, needed, responses: BTreeMap::new() },
         );
         if let Some(records) = local {
-            self.on_range_reply(me, token, records, ctx);
+            self.on_range_reply(local_id, token, records, ctx);
         }
     }
 
@@ -71,7 +71,7 @@ impl Node {
         if scan.responses.len() as u32 >= scan.needed
             && let Some(scan) = self.scans.remove(&token)
         {
-            ctx.cancel_timer(Timer::QuorumTimeout(token));
+            ctx.cancel_timer(Timer::QuorumTimeout { token });
             ctx.fence();
             ctx.send(scan.client, Message::ScanReply { op: scan.op, rows: scan.merge_responses() });
         }
@@ -88,22 +88,24 @@ impl PendingScan {
     /// Merges the responses over the key range that all of them cover.
     fn merge_responses(&self) -> Rc<ScanRows> {
         let count = usize::from(self.count);
-        let full = self.responses.values().filter(|records| records.len() == count);
-        let last = full.filter_map(|records| Some(records.last()?.key.text())).min();
+        let full_pages = self.responses.values().filter(|records| records.len() == count);
+        let last_key = full_pages.filter_map(|records| Some(records.last()?.key.text())).min();
         let mut merged: BTreeMap<&str, Record> = BTreeMap::new();
-        let all = self.responses.values().flat_map(|records| records.iter());
-        for record in all.filter(|it| last.is_none_or(|last| it.key.text() <= last)) {
+        let all_records = self.responses.values().flat_map(|records| records.iter());
+        for record in
+            all_records.filter(|it| last_key.is_none_or(|last_key| it.key.text() <= last_key))
+        {
             let entry = merged.entry(record.key.text()).or_insert_with(|| record.clone());
             if entry.cells != record.cells {
                 Rc::make_mut(&mut entry.cells).merge(&record.cells);
             }
         }
-        let alive = merged
+        let live_items = merged
             .values()
             .filter_map(Record::newest_item)
             .filter(|it| it.value != Value::Tombstone);
         // Appending a NUL gives the smallest key after `last_key`.
-        let next = last.map(|last| Key::new(&format!("{last}\0")));
-        ScanRows::new(&self.from, alive.take(count).collect(), next, Vec::new())
+        let resume_key = last_key.map(|last_key| Key::new(&format!("{last_key}\0")));
+        ScanRows::new(&self.from, live_items.take(count).collect(), resume_key, Vec::new())
     }
 }

@@ -56,10 +56,10 @@ impl Node {
             record.is_expired_tombstone(grace, wall) && self.held_for_grace_period(record, ctx)
         };
         // Resume at the cursor and wrap around.
-        let after = self.gc_cursor.as_ref();
-        let tail = (after.map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded);
-        let before = after.map(|key| self.records.scan((Bound::Unbounded, Bound::Included(key))));
-        let wrapped = self.records.scan(tail).chain(before.into_iter().flatten());
+        let cursor = self.gc_cursor.as_ref();
+        let tail = (cursor.map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded);
+        let head = cursor.map(|key| self.records.scan((Bound::Unbounded, Bound::Included(key))));
+        let wrapped = self.records.scan(tail).chain(head.into_iter().flatten());
         let expired: Vec<Record> = wrapped.filter(is_due).take(GC_BATCH_SIZE).cloned().collect();
         self.gc_cursor = expired.last().map(|record| record.key.clone());
         for record in expired {
@@ -74,17 +74,17 @@ impl Node {
             waiting.retain(|peer| *peer != ctx.id);
             let token = self.next_token();
             for &peer in &waiting {
-                let (record, reason, no_target) =
+                let (record, reason, hint_target) =
                     (record.clone(), ReplicationReason::ConfirmTombstone, NO_HINT_TARGET);
                 let record = Box::new(record);
                 ctx.send(
                     peer,
-                    Message::Replicate { token, record, reason, hint_target: no_target },
+                    Message::Replicate { token, record, reason, hint_target: hint_target },
                 );
             }
-            let alone = waiting.is_empty();
+            let has_no_peers = waiting.is_empty();
             self.pending_purges.insert(token, PendingPurge { record, waiting });
-            if alone {
+            if has_no_peers {
                 // One record write per step: a second could be overtaken by a later step's.
                 self.purge(token, ctx);
                 return;

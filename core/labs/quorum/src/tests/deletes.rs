@@ -6,7 +6,7 @@ use super::*;
 fn tombstones_are_purged_without_resurrection() {
     let grace = Duration::seconds(2);
     for lww in [false, true] {
-        let spec = Spec { lww, gc_grace: grace, hint_ttl: Duration::seconds(1), ..spec() };
+        let spec = Spec { lww, gc_grace: grace, hint_ttl: Duration::seconds(1), ..default_spec() };
         let mut cluster = TestCluster::new(7, 3, spec, &[]);
         for number in 0..10 {
             cluster.put(0, &format!("k{number}"), "v");
@@ -41,7 +41,7 @@ fn tombstones_are_purged_without_resurrection() {
 }
 
 fn delete_while_replica_down(bugs: &[Bug]) -> TestCluster {
-    let spec = Spec { hints: false, ..spec() };
+    let spec = Spec { hints: false, ..default_spec() };
     let mut cluster = TestCluster::new(8, 3, spec, bugs);
     cluster.put(0, "x", "one");
     cluster.crash(cluster.replicas("x")[2]);
@@ -57,19 +57,20 @@ fn delete_while_replica_down(bugs: &[Bug]) -> TestCluster {
 fn no_tombstones_bug_resurrects_key() {
     delete_while_replica_down(&[])
         .assert_invariants(&[QuorumInvariant::NoResurrection, QuorumInvariant::Converged]);
-    let broken = delete_while_replica_down(&[Bug::NoTombstones]);
-    assert!(!broken.checker.holds(QuorumInvariant::NoResurrection));
+    let buggy = delete_while_replica_down(&[Bug::NoTombstones]);
+    assert!(!buggy.checker.holds(QuorumInvariant::NoResurrection));
 }
 
 #[test]
 fn skewed_replica_stores_seemingly_expired_tombstone() {
-    let spec = Spec { hints: false, anti_entropy_interval: None, read_repair: false, ..spec() };
+    let spec =
+        Spec { hints: false, anti_entropy_interval: None, read_repair: false, ..default_spec() };
     let mut cluster = TestCluster::new(18, 3, spec, &[]);
     let replicas = cluster.replicas("x");
     cluster.crash(replicas[2]);
     cluster.put(0, "x", "one");
     cluster.start(replicas[2]);
-    cluster.apply(|world, out| world.skew(replicas[2], 60_000_000, out));
+    cluster.with_world(|world, out| world.skew(replicas[2], 60_000_000, out));
     cluster.crash(replicas[1]);
     cluster.delete(0, "x");
     cluster.crash(replicas[0]);
@@ -80,8 +81,13 @@ fn skewed_replica_stores_seemingly_expired_tombstone() {
 #[test]
 fn unacked_delete_does_not_drop_hint_of_acked_write() {
     let grace = Duration::seconds(1);
-    let spec =
-        Spec { sloppy: true, lww: true, anti_entropy_interval: None, read_repair: false, ..spec() };
+    let spec = Spec {
+        sloppy: true,
+        lww: true,
+        anti_entropy_interval: None,
+        read_repair: false,
+        ..default_spec()
+    };
     let spec = Spec { gc_grace: grace, hint_ttl: Duration::millis(500), ..spec };
     let mut cluster = TestCluster::new(25, 4, spec, &[]);
     let replicas = cluster.replicas("x");
@@ -89,15 +95,15 @@ fn unacked_delete_does_not_drop_hint_of_acked_write() {
     cluster.crash(replicas[2]);
     // The write reaches one replica, plus a hint on the fourth node.
     cluster.put(0, "x", "one");
-    let fourth = cluster.layout.preference_list(&Key::new("x")).fallbacks[0];
-    cluster.isolate(fourth);
+    let hint_holder = cluster.layout.preference_list(&Key::new("x")).fallbacks[0];
+    cluster.isolate(hint_holder);
     let delete =
         Request::Put(Key::new("x"), Box::new(Value::Tombstone), Some(ConsistencyLevel::All));
     assert_eq!(cluster.execute(0, delete), Outcome::Unknown);
     cluster.heal();
     // The tombstone expires and the replica asks the hint holders to confirm it.
     cluster.run(Duration::seconds(6));
-    cluster.apply(|world, out| world.wipe(replicas[0], out));
+    cluster.with_world(|world, out| world.wipe(replicas[0], out));
     cluster.start(replicas[0]);
     cluster.start(replicas[1]);
     cluster.start(replicas[2]);

@@ -5,7 +5,8 @@ use super::*;
 #[test]
 fn only_sloppy_quorum_accepts_write_with_two_replicas_down() {
     for sloppy in [false, true] {
-        let spec = Spec { sloppy, anti_entropy_interval: None, read_repair: false, ..spec() };
+        let spec =
+            Spec { sloppy, anti_entropy_interval: None, read_repair: false, ..default_spec() };
         let mut cluster = TestCluster::new(2, 6, spec, &[]);
         let replicas = cluster.replicas("x");
         cluster.crash(replicas[0]);
@@ -32,7 +33,7 @@ fn only_sloppy_quorum_accepts_write_with_two_replicas_down() {
 
 #[test]
 fn hint_survives_restart() {
-    let spec = Spec { anti_entropy_interval: None, read_repair: false, ..spec() };
+    let spec = Spec { anti_entropy_interval: None, read_repair: false, ..default_spec() };
     let mut cluster = TestCluster::new(6, 3, spec, &[]);
     let replicas = cluster.replicas("x");
     cluster.crash(replicas[0]);
@@ -51,7 +52,8 @@ fn hint_survives_restart() {
 }
 
 fn write_with_all_replicas_down(bugs: &[Bug]) -> TestCluster {
-    let spec = Spec { sloppy: true, anti_entropy_interval: None, read_repair: false, ..spec() };
+    let spec =
+        Spec { sloppy: true, anti_entropy_interval: None, read_repair: false, ..default_spec() };
     let mut cluster = TestCluster::new(9, 6, spec, bugs);
     let replicas = cluster.replicas("x");
     for replica in &replicas {
@@ -79,7 +81,7 @@ fn drop_hints_bug_loses_write() {
 
 /// Writes while two replicas are partitioned, then reads from only those two before handoff.
 fn sloppy_write(bugs: &[Bug]) -> TestCluster {
-    let spec = Spec { sloppy: true, anti_entropy_interval: None, ..spec() };
+    let spec = Spec { sloppy: true, anti_entropy_interval: None, ..default_spec() };
     let mut cluster = TestCluster::new(11, 6, spec, bugs);
     let replicas = cluster.replicas("x");
     cluster.put(0, "x", "old");
@@ -96,7 +98,7 @@ fn sloppy_write(bugs: &[Bug]) -> TestCluster {
 }
 
 #[test]
-fn sloppy_strict_bug_causes_stale_read() {
+fn counting_hints_as_replica_acks_causes_stale_read() {
     let correct = sloppy_write(&[]);
     assert!(correct.checker.holds(QuorumInvariant::ReadsLatestWrite));
     assert!(!sloppy_write(&[Bug::SloppyStrict]).checker.holds(QuorumInvariant::ReadsLatestWrite));
@@ -104,7 +106,7 @@ fn sloppy_strict_bug_causes_stale_read() {
 
 #[test]
 fn coordinator_disk_counts_once() {
-    let mut cluster = TestCluster::new(16, 3, Spec { sloppy: true, ..spec() }, &[]);
+    let mut cluster = TestCluster::new(16, 3, Spec { sloppy: true, ..default_spec() }, &[]);
     let replicas = cluster.replicas("x");
     cluster.crash(replicas[1]);
     cluster.crash(replicas[2]);
@@ -123,7 +125,7 @@ fn quorum_hints_neither_expire_nor_resurrect() {
         anti_entropy_interval: None,
         read_repair: false,
         gc_grace: grace,
-        ..spec()
+        ..default_spec()
     };
     let spec = Spec { hint_ttl: Duration::seconds(1), ..spec };
     let mut cluster = TestCluster::new(19, 6, spec, &[]);
@@ -145,8 +147,10 @@ fn quorum_hints_neither_expire_nor_resurrect() {
         Some(Process::Node(node)) => !node.hints().is_empty(),
         Some(Process::Client(_)) | None => false,
     };
-    let hint_holder =
-        (0..6).map(NodeId).find(|node| has_hints(&cluster, node)).expect("a node should hold the hint");
+    let hint_holder = (0..6)
+        .map(NodeId)
+        .find(|node| has_hints(&cluster, node))
+        .expect("a node should hold the hint");
     cluster.crash(hint_holder);
     cluster.heal();
     cluster.delete(0, "x");
@@ -156,7 +160,7 @@ fn quorum_hints_neither_expire_nor_resurrect() {
         0,
         "an undelivered hint should block the purge"
     );
-    cluster.apply(|world, out| world.skew(hint_holder, -60_000_000, out));
+    cluster.with_world(|world, out| world.skew(hint_holder, -60_000_000, out));
     cluster.start(hint_holder);
     cluster.run(Duration::seconds(8));
     assert!(cluster.count_events(|event| matches!(event, QuorumEvent::TombstonePurged(_))) >= 3);
@@ -169,7 +173,8 @@ fn quorum_hints_neither_expire_nor_resurrect() {
 
 #[test]
 fn write_is_hinted_once() {
-    let spec = Spec { sloppy: true, anti_entropy_interval: None, read_repair: false, ..spec() };
+    let spec =
+        Spec { sloppy: true, anti_entropy_interval: None, read_repair: false, ..default_spec() };
     let mut cluster = TestCluster::new(22, 6, spec, &[]);
     cluster.crash(cluster.replicas("x")[0]);
     for number in 0..12 {
@@ -189,12 +194,12 @@ fn write_is_hinted_once() {
 
 #[test]
 fn hint_satisfies_any_in_strict_store() {
-    let mut cluster = TestCluster::new(24, 5, spec(), &[]);
+    let mut cluster = TestCluster::new(24, 5, default_spec(), &[]);
     for replica in cluster.replicas("x") {
         cluster.crash(replica);
     }
-    let any = cluster.put_with_level(0, "x", "one", Some(ConsistencyLevel::Any));
-    assert!(matches!(any, Outcome::Written(_)), "{any:?}");
+    let outcome = cluster.put_with_level(0, "x", "one", Some(ConsistencyLevel::Any));
+    assert!(matches!(outcome, Outcome::Written(_)), "{outcome:?}");
     assert_eq!(
         cluster.put_with_level(0, "x", "two", Some(ConsistencyLevel::One)),
         Outcome::Unknown

@@ -4,7 +4,7 @@ use super::*;
 
 #[test]
 fn unexercised_invariants_are_untested() {
-    let mut cluster = TestCluster::new(13, 3, spec(), &[]);
+    let mut cluster = TestCluster::new(13, 3, default_spec(), &[]);
     cluster.put(0, "x", "one");
     for invariant in [
         QuorumInvariant::ReadsLatestWrite,
@@ -54,7 +54,9 @@ impl CheckerFixture {
     fn with_quorum(quorum: RequestedQuorum) -> Self {
         let (mut cells, actor) = (Cells::default(), Actor(5));
         let cell = Cell { version: Version::at(7), value: Value::Text("v".into()) };
-        let dot = cells.write(&VersionVector::default(), actor, cell).expect("the counter should not overflow");
+        let dot = cells
+            .write(&VersionVector::default(), actor, cell)
+            .expect("the counter should not overflow");
         let replicas = (0..3).map(NodeId).collect();
         let mut fixture = Self {
             checker: QuorumChecker::default(),
@@ -63,28 +65,28 @@ impl CheckerFixture {
             replicas,
             seq: 0,
         };
-        fixture.begin(quorum);
+        fixture.begin_write(quorum);
         fixture
     }
 
-    fn begin(&mut self, quorum: RequestedQuorum) {
+    fn begin_write(&mut self, quorum: RequestedQuorum) {
         let (key, version) = (Key::new("x"), Version::at(7));
-        self.event(
+        self.emit(
             WRITER,
             &QuorumEvent::WriteInvoked(Box::new(WriteInvocation {
                 op: 1,
                 key,
                 version,
                 required: quorum.required,
-                hints_count: quorum.counts_hints,
+                counts_hints: quorum.counts_hints,
             })),
         );
-        self.coordinated(0, Some(VersionVector::default()));
+        self.coordinate_write(0, Some(VersionVector::default()));
     }
 
-    fn coordinated(&mut self, node: u32, replaces: Option<VersionVector>) {
+    fn coordinate_write(&mut self, node: u32, replaces: Option<VersionVector>) {
         let (dot, key, version) = (self.dot, Key::new("x"), Version::at(7));
-        self.event(
+        self.emit(
             node,
             &QuorumEvent::Coordinated(Box::new(CoordinatedWrite {
                 client: NodeId(WRITER),
@@ -99,29 +101,29 @@ impl CheckerFixture {
         );
     }
 
-    fn event(&mut self, node: u32, event: &QuorumEvent) {
+    fn emit(&mut self, node: u32, emit: &QuorumEvent) {
         self.seq += 1;
-        self.checker.observe(NodeId(node), Time(u64::from(self.seq) * 1_000_000), self.seq, event);
+        self.checker.observe(NodeId(node), Time(u64::from(self.seq) * 1_000_000), self.seq, emit);
     }
 
-    fn stores(&mut self, node: u32) {
+    fn store_record(&mut self, node: u32) {
         let record = Record { key: Key::new("x"), cells: self.cells.clone() };
-        self.event(node, &QuorumEvent::Stored(record, ReplicationReason::Write));
+        self.emit(node, &QuorumEvent::Stored(record, ReplicationReason::Write));
     }
 
-    fn stores_hint(&mut self, node: u32) {
+    fn store_hint(&mut self, node: u32) {
         let record = Rc::new(Record { key: Key::new("x"), cells: self.cells.clone() });
-        self.event(node, &QuorumEvent::HintStored { number: 0, replica: NodeId(2), record });
+        self.emit(node, &QuorumEvent::HintStored { hint_id: 0, replica: NodeId(2), record });
     }
 
-    fn acked(&mut self, copies: u32, hints: u32) {
+    fn acknowledge(&mut self, copies: u32, hints: u32) {
         let dot = self.dot;
-        self.event(WRITER, &QuorumEvent::WriteAcked { op: 1, dot, copies, hints });
+        self.emit(WRITER, &QuorumEvent::WriteAcked { op: 1, dot, copies, hints });
     }
 
     fn wipe(&mut self, node: u32) {
         let (records, hints, replicas) = (Rc::from([]), Rc::from([]), Rc::from([]));
-        self.event(
+        self.emit(
             node,
             &QuorumEvent::Booted(Box::new(BootState { records, hints, replicas, wiped: true })),
         );
@@ -134,13 +136,13 @@ impl CheckerFixture {
 
 #[test]
 fn retry_with_larger_context_is_violation() {
-    for (more, holds) in [(false, true), (true, false)] {
+    for (context_grows, holds) in [(false, true), (true, false)] {
         let mut fixture = CheckerFixture::new();
         let mut replaces = VersionVector::default();
-        if more {
-            replaces.observe(Dot { actor: Actor(6), count: 1 });
+        if context_grows {
+            replaces.observe(Dot { actor: Actor(6), counter: 1 });
         }
-        fixture.coordinated(1, Some(replaces));
+        fixture.coordinate_write(1, Some(replaces));
         assert_eq!(
             fixture.is_durable(),
             holds,
@@ -152,7 +154,7 @@ fn retry_with_larger_context_is_violation() {
 
 #[test]
 fn ack_must_match_disk_contents() {
-    for (replicas, hint, copies, hints, holds) in [
+    for (stored_replicas, has_hint, claimed_replicas, claimed_hints, holds) in [
         (2, false, 2, 0, true),
         (1, false, 2, 0, false),
         (1, true, 1, 1, true),
@@ -160,52 +162,52 @@ fn ack_must_match_disk_contents() {
         (0, false, 0, 1, false),
     ] {
         let mut fixture = CheckerFixture::new();
-        (0..replicas).for_each(|node| fixture.stores(node));
-        if hint {
-            fixture.stores_hint(HINT_HOLDER);
+        (0..stored_replicas).for_each(|node| fixture.store_record(node));
+        if has_hint {
+            fixture.store_hint(HINT_HOLDER);
         }
-        fixture.acked(copies, hints);
+        fixture.acknowledge(claimed_replicas, claimed_hints);
         assert_eq!(
             fixture.is_durable(),
             holds,
-            "{replicas} {hint}: {}",
+            "{stored_replicas} {has_hint}: {}",
             fixture.checker.summary(QuorumInvariant::Durability)
         );
     }
     // A disk wiped before the acknowledgement arrives still counts.
     let mut fixture = CheckerFixture::new();
-    (0..2).for_each(|node| fixture.stores(node));
+    (0..2).for_each(|node| fixture.store_record(node));
     fixture.wipe(0);
-    fixture.acked(2, 0);
+    fixture.acknowledge(2, 0);
     assert!(fixture.is_durable());
     let mut fixture = CheckerFixture::new();
-    (0..2).for_each(|node| fixture.stores(node));
-    fixture.dot.count += 1;
-    fixture.acked(2, 0);
+    (0..2).for_each(|node| fixture.store_record(node));
+    fixture.dot.counter += 1;
+    fixture.acknowledge(2, 0);
     assert!(!fixture.is_durable(), "no replica stored the acknowledged dot");
 }
 
 #[test]
 fn only_unrepaired_disk_loss_excuses_lost_write() {
     let mut fixture = CheckerFixture::new();
-    fixture.stores_hint(HINT_HOLDER);
-    fixture.acked(0, 1);
-    fixture.event(HINT_HOLDER, &QuorumEvent::HintsExpired { numbers: Rc::from([0]) });
+    fixture.store_hint(HINT_HOLDER);
+    fixture.acknowledge(0, 1);
+    fixture.emit(HINT_HOLDER, &QuorumEvent::HintsExpired { hint_ids: Rc::from([0]) });
     assert!(!fixture.is_durable(), "hint expiry is not a disk fault and must not excuse the loss");
-    for healed in [false, true] {
+    for is_repaired in [false, true] {
         let mut fixture = CheckerFixture::new();
-        (0..2).for_each(|node| fixture.stores(node));
-        fixture.acked(2, 0);
+        (0..2).for_each(|node| fixture.store_record(node));
+        fixture.acknowledge(2, 0);
         fixture.wipe(0);
-        fixture.stores(0);
+        fixture.store_record(0);
         fixture.wipe(0);
         assert_eq!(fixture.checker.untested_reason(QuorumInvariant::Durability), None);
-        if healed {
-            fixture.stores(0);
+        if is_repaired {
+            fixture.store_record(0);
             // Two repaired losses of one disk do not excuse losing the write.
             let original = core::mem::take(&mut fixture.cells);
-            fixture.stores(0);
-            fixture.stores(1);
+            fixture.store_record(0);
+            fixture.store_record(1);
             fixture.cells = original;
             assert!(!fixture.is_durable());
         } else {
@@ -220,14 +222,15 @@ fn preloaded_records_are_checked() {
     let item = Item { key: Key::new("x"), version: Version::at(1), value: Value::Text("v".into()) };
     let record = Record::preloaded(item);
     let replicas: Rc<[NodeId]> = Rc::from([NodeId(0), NodeId(1)]);
-    let boot = |checker: &mut QuorumChecker, node: u32, at: u64, has: bool| {
-        let records: Vec<Record> = has.then(|| record.clone()).into_iter().collect();
-        let replicas: Vec<Rc<[NodeId]>> = has.then(|| replicas.clone()).into_iter().collect();
+    let boot = |checker: &mut QuorumChecker, node: u32, at_micros: u64, has_record: bool| {
+        let records: Vec<Record> = has_record.then(|| record.clone()).into_iter().collect();
+        let replicas: Vec<Rc<[NodeId]>> =
+            has_record.then(|| replicas.clone()).into_iter().collect();
         let (records, replicas, hints) = (records.into(), replicas.into(), Rc::from([]));
-        let wiped = !has;
+        let wiped = !has_record;
         checker.observe(
             NodeId(node),
-            Time(at),
+            Time(at_micros),
             1,
             &QuorumEvent::Booted(Box::new(BootState { records, hints, replicas, wiped })),
         );
@@ -260,22 +263,23 @@ fn requested_quorum_overrides_coordinator_claim() {
         (1, 0, sloppy(2), false),
     ] {
         let mut fixture = CheckerFixture::with_quorum(quorum);
-        fixture.stores(0);
-        fixture.stores(1);
-        fixture.stores_hint(HINT_HOLDER);
-        fixture.acked(copies, hints);
+        fixture.store_record(0);
+        fixture.store_record(1);
+        fixture.store_hint(HINT_HOLDER);
+        fixture.acknowledge(copies, hints);
         assert_eq!(fixture.is_durable(), holds, "{copies} {hints} {quorum:?}");
     }
     // A read that requested two replicas must see the write, even if the coordinator reports one.
     for required in [1, 2] {
         let mut fixture = CheckerFixture::with_quorum(strict(2));
-        fixture.stores(0);
-        fixture.stores(1);
-        fixture.acked(2, 0);
-        fixture.event(OTHER_CLIENT, &QuorumEvent::ReadInvoked { op: 1, key: Key::new("x"), required });
-        fixture.event(
-           OTHER_CLIENT,
-            &QuorumEvent::ReadCompleted { op: 1, versions: Rc::from([]), alive: 0, copies: 1 },
+        fixture.store_record(0);
+        fixture.store_record(1);
+        fixture.acknowledge(2, 0);
+        fixture
+            .emit(OTHER_CLIENT, &QuorumEvent::ReadInvoked { op: 1, key: Key::new("x"), required });
+        fixture.emit(
+            OTHER_CLIENT,
+            &QuorumEvent::ReadCompleted { op: 1, versions: Rc::from([]), live_count: 0, copies: 1 },
         );
         assert_eq!(fixture.checker.holds(QuorumInvariant::ReadsLatestWrite), required == 1);
     }
@@ -288,25 +292,28 @@ fn client_crash_clears_pending_writes() {
         let mut fixture =
             CheckerFixture { checker: QuorumChecker::default(), ..CheckerFixture::new() };
         // Another client's write is already pending.
-        fixture.event(
-           OTHER_CLIENT,
+        fixture.emit(
+            OTHER_CLIENT,
             &QuorumEvent::WriteInvoked(Box::new(WriteInvocation {
                 op: 7,
                 key: key.clone(),
                 version,
                 required: 1,
-                hints_count: true,
+                counts_hints: true,
             })),
         );
         if crashes {
             fixture.checker.on_process_exit(NodeId(OTHER_CLIENT));
         }
-        fixture.begin(strict(1));
-        (0..2).for_each(|node| fixture.stores(node));
-        fixture.acked(2, 0);
-        fixture.event(THIRD_CLIENT, &QuorumEvent::ReadInvoked { op: 1, key, required: 2 });
+        fixture.begin_write(strict(1));
+        (0..2).for_each(|node| fixture.store_record(node));
+        fixture.acknowledge(2, 0);
+        fixture.emit(THIRD_CLIENT, &QuorumEvent::ReadInvoked { op: 1, key, required: 2 });
         let versions = Rc::from([Version::at(7)]);
-        fixture.event(THIRD_CLIENT, &QuorumEvent::ReadCompleted { op: 1, versions, alive: 1, copies: 2 });
+        fixture.emit(
+            THIRD_CLIENT,
+            &QuorumEvent::ReadCompleted { op: 1, versions, live_count: 1, copies: 2 },
+        );
         assert_eq!(
             fixture.checker.untested_reason(QuorumInvariant::ReadsLatestWrite).is_none(),
             crashes
@@ -317,100 +324,108 @@ fn client_crash_clears_pending_writes() {
 #[test]
 fn sibling_dropped_without_successor_is_lost() {
     let mut fixture = CheckerFixture::with_quorum(strict(2));
-    (0..2).for_each(|node| fixture.stores(node));
-    fixture.acked(2, 0);
+    (0..2).for_each(|node| fixture.store_record(node));
+    fixture.acknowledge(2, 0);
     let mut other = Cells::default();
     let cell = Cell { version: Version::at(9), value: Value::Text("w".into()) };
-    other.apply(fixture.cells.context(), Dot { actor: Actor(6), count: 1 }, cell);
+    other.apply(fixture.cells.context(), Dot { actor: Actor(6), counter: 1 }, cell);
     // No traced write superseded the original.
     fixture.cells = Rc::new(other);
-    (0..2).for_each(|node| fixture.stores(node));
+    (0..2).for_each(|node| fixture.store_record(node));
     assert!(!fixture.is_durable());
 }
 
 /// A write acknowledged at W = 2, which a read at R = 2 must observe.
-fn acknowledged() -> CheckerFixture {
+fn acknowledged_write() -> CheckerFixture {
     let mut fixture = CheckerFixture::with_quorum(strict(2));
-    (0..3).for_each(|node| fixture.stores(node));
-    fixture.acked(2, 0);
+    (0..3).for_each(|node| fixture.store_record(node));
+    fixture.acknowledge(2, 0);
     fixture
 }
 
 fn read_empty(fixture: &mut CheckerFixture) {
-    fixture.event(OTHER_CLIENT, &QuorumEvent::ReadInvoked { op: 5, key: Key::new("x"), required: 2 });
-    fixture.event(
-       OTHER_CLIENT,
-        &QuorumEvent::ReadCompleted { op: 5, versions: Rc::from([]), alive: 0, copies: 2 },
+    fixture
+        .emit(OTHER_CLIENT, &QuorumEvent::ReadInvoked { op: 5, key: Key::new("x"), required: 2 });
+    fixture.emit(
+        OTHER_CLIENT,
+        &QuorumEvent::ReadCompleted { op: 5, versions: Rc::from([]), live_count: 0, copies: 2 },
     );
 }
 
 #[test]
 fn duplicate_of_acked_write_is_not_new() {
-    for done in [true, false] {
-        let mut fixture = acknowledged();
+    for is_duplicate in [true, false] {
+        let mut fixture = acknowledged_write();
         let record = Record { key: Key::new("x"), cells: fixture.cells.clone() };
-        (0..3).for_each(|node| fixture.event(node, &QuorumEvent::TombstonePurged(record.clone())));
-        if !done {
+        (0..3).for_each(|node| fixture.emit(node, &QuorumEvent::TombstonePurged(record.clone())));
+        if !is_duplicate {
             // An unacknowledged write may still take effect, which excuses missing the last write.
             fixture.dot.actor = Actor(6);
         }
-        fixture.coordinated(1, Some(VersionVector::default()));
+        fixture.coordinate_write(1, Some(VersionVector::default()));
         read_empty(&mut fixture);
-        assert_eq!(fixture.checker.holds(QuorumInvariant::ReadsLatestWrite), !done);
+        assert_eq!(fixture.checker.holds(QuorumInvariant::ReadsLatestWrite), !is_duplicate);
     }
 }
 
 /// A `LOCAL_QUORUM` write to six replicas, of which the last three are local.
-fn local_quorum_write(copies: impl Iterator<Item = u32>) -> CheckerFixture {
+fn local_quorum_write(storing_nodes: impl Iterator<Item = u32>) -> CheckerFixture {
     let mut fixture = CheckerFixture::with_quorum(strict(2));
     fixture.checker = QuorumChecker::default();
     fixture.replicas = (0..6).map(NodeId).collect();
-    fixture.begin(strict(2));
-    copies.for_each(|node| fixture.stores(node));
+    fixture.begin_write(strict(2));
+    storing_nodes.for_each(|node| fixture.store_record(node));
     let replicas = (3..6).map(NodeId).collect();
-    fixture.event(WRITER, &QuorumEvent::LocalQuorumUsed { op: 1, replicas });
-    fixture.acked(2, 0);
+    fixture.emit(WRITER, &QuorumEvent::LocalQuorumUsed { op: 1, replicas });
+    fixture.acknowledge(2, 0);
     fixture
 }
 
 #[test]
 fn local_quorums_intersect_within_region() {
-    for (region, missed) in [(None, 0), (Some(0..3), 0), (Some(3..6), 1)] {
+    for (region, stale_reads) in [(None, 0), (Some(0..3), 0), (Some(3..6), 1)] {
         let mut fixture = local_quorum_write(3..5);
         assert!(fixture.is_durable(), "{}", fixture.checker.summary(QuorumInvariant::Durability));
-        fixture.event(OTHER_CLIENT, &QuorumEvent::ReadInvoked { op: 5, key: Key::new("x"), required: 2 });
+        fixture.emit(
+            OTHER_CLIENT,
+            &QuorumEvent::ReadInvoked { op: 5, key: Key::new("x"), required: 2 },
+        );
         if let Some(region) = region {
             let replicas = region.map(NodeId).collect();
-            fixture.event(OTHER_CLIENT, &QuorumEvent::LocalQuorumUsed { op: 5, replicas });
+            fixture.emit(OTHER_CLIENT, &QuorumEvent::LocalQuorumUsed { op: 5, replicas });
         }
-        fixture.event(
-           OTHER_CLIENT,
-            &QuorumEvent::ReadCompleted { op: 5, versions: Rc::from([]), alive: 0, copies: 2 },
+        fixture.emit(
+            OTHER_CLIENT,
+            &QuorumEvent::ReadCompleted { op: 5, versions: Rc::from([]), live_count: 0, copies: 2 },
         );
         assert_eq!(
-            (fixture.checker.coverage().reads, fixture.checker.coverage().stale_reads),
-            (missed, missed)
+            (fixture.checker.coverage().checked_reads, fixture.checker.coverage().stale_reads),
+            (stale_reads, stale_reads)
         );
     }
     // An undetected loss removes the intersection guarantee.
     let mut fixture = local_quorum_write(3..5);
     let (records, hints, replicas) = (Rc::from([]), Rc::from([]), Rc::from([]));
-    fixture.event(
+    fixture.emit(
         3,
         &QuorumEvent::Booted(Box::new(BootState { records, hints, replicas, wiped: false })),
     );
-    fixture.event(OTHER_CLIENT, &QuorumEvent::ReadInvoked { op: 5, key: Key::new("x"), required: 2 });
+    fixture
+        .emit(OTHER_CLIENT, &QuorumEvent::ReadInvoked { op: 5, key: Key::new("x"), required: 2 });
     let replicas = (3..6).map(NodeId).collect();
-    fixture.event(OTHER_CLIENT, &QuorumEvent::LocalQuorumUsed { op: 5, replicas });
-    fixture.event(
-       OTHER_CLIENT,
-        &QuorumEvent::ReadCompleted { op: 5, versions: Rc::from([]), alive: 0, copies: 2 },
+    fixture.emit(OTHER_CLIENT, &QuorumEvent::LocalQuorumUsed { op: 5, replicas });
+    fixture.emit(
+        OTHER_CLIENT,
+        &QuorumEvent::ReadCompleted { op: 5, versions: Rc::from([]), live_count: 0, copies: 2 },
     );
-    assert_eq!(fixture.checker.coverage().reads, 0);
+    assert_eq!(fixture.checker.coverage().checked_reads, 0);
 }
 
 #[test]
 fn remote_copies_do_not_count_for_local_quorum() {
-    assert!(!local_quorum_write(2..4).is_durable(), "only one of the two copies is in the local region");
+    assert!(
+        !local_quorum_write(2..4).is_durable(),
+        "only one of the two copies is in the local region"
+    );
     assert!(!local_quorum_write(0..2).is_durable(), "both copies are in the remote region");
 }

@@ -4,12 +4,12 @@ use super::*;
 
 #[test]
 fn wiped_disk_is_rebuilt() {
-    let spec = Spec { hints: false, read_repair: false, ..spec() };
+    let spec = Spec { hints: false, read_repair: false, ..default_spec() };
     let mut cluster = TestCluster::new(5, 3, spec, &[]);
     for number in 0..40 {
         cluster.put(number % 2, &format!("k{number}"), "v");
     }
-    cluster.apply(|world, out| world.wipe(NodeId(1), out));
+    cluster.with_world(|world, out| world.wipe(NodeId(1), out));
     cluster.isolate(NodeId(1));
     cluster.start(NodeId(1));
     cluster.run(Duration::millis(300));
@@ -23,7 +23,7 @@ fn wiped_disk_is_rebuilt() {
     cluster.assert_invariants(&[QuorumInvariant::Durability, QuorumInvariant::Converged]);
     // Losing all three disks at once is not a violation.
     for node in 0..3 {
-        cluster.apply(|world, out| world.wipe(NodeId(node), out));
+        cluster.with_world(|world, out| world.wipe(NodeId(node), out));
     }
     for node in 0..3 {
         cluster.start(NodeId(node));
@@ -34,7 +34,7 @@ fn wiped_disk_is_rebuilt() {
 
 /// A replica misses a write and is then repaired by reads.
 fn run_read_repair(seed: u64, bugs: &[Bug]) -> TestCluster {
-    let spec = Spec { hints: false, anti_entropy_interval: None, ..spec() };
+    let spec = Spec { hints: false, anti_entropy_interval: None, ..default_spec() };
     let mut cluster = TestCluster::new(seed, 3, spec, bugs);
     for number in 0..4 {
         let key = format!("k{number}");
@@ -52,14 +52,14 @@ fn run_read_repair(seed: u64, bugs: &[Bug]) -> TestCluster {
 
 #[test]
 fn blind_repair_bug_overwrites_newer_values() {
-    let mut caught = 0;
+    let mut detecting_seeds = 0;
     for seed in 0..12 {
         run_read_repair(seed, &[])
             .assert_invariants(&[QuorumInvariant::ReadsLatestWrite, QuorumInvariant::Converged]);
         let buggy = run_read_repair(seed, &[Bug::BlindRepair]);
-        caught += u32::from(!buggy.checker.holds(QuorumInvariant::ReadsLatestWrite));
+        detecting_seeds += u32::from(!buggy.checker.holds(QuorumInvariant::ReadsLatestWrite));
     }
-    assert!(caught >= 3, "{caught}");
+    assert!(detecting_seeds >= 3, "{detecting_seeds}");
 }
 
 #[test]
@@ -68,16 +68,17 @@ fn repair_completes_across_multiple_pages() {
         anti_entropy_interval: Some(Duration::millis(100)),
         hints: false,
         read_repair: false,
-        ..spec()
+        ..default_spec()
     };
     let mut cluster = TestCluster::new(20, 3, spec, &[]);
     // More than two pages of keys, all in one Merkle leaf.
     let keys = (0..u64::MAX).map(|number| Key::new(&format!("k{number}")));
-    let keys = keys.filter(|key| key.position() >> (u64::BITS - crate::node::MERKLE_DEPTH) == 0).take(600);
+    let keys =
+        keys.filter(|key| key.position() >> (u64::BITS - crate::node::MERKLE_DEPTH) == 0).take(600);
     let client = NodeId(cluster.nodes);
     for (number, key) in keys.enumerate() {
         let value = Box::new(Value::Text("v".into()));
-        cluster.apply(|world, out| {
+        cluster.with_world(|world, out| {
             world.request(client, Request::Put(key, value, None), out);
         });
         if number % 50 == 0 {
@@ -85,7 +86,7 @@ fn repair_completes_across_multiple_pages() {
         }
     }
     cluster.run(Duration::seconds(1));
-    cluster.apply(|world, out| world.wipe(NodeId(2), out));
+    cluster.with_world(|world, out| world.wipe(NodeId(2), out));
     cluster.start(NodeId(2));
     cluster.run(Duration::seconds(3));
     let record_count = cluster.world.machine(NodeId(2)).map(|process| match process {
@@ -97,14 +98,15 @@ fn repair_completes_across_multiple_pages() {
 
 #[test]
 fn wiped_replica_refuses_reads_until_rebuilt() {
-    let spec = Spec { hints: false, anti_entropy_interval: None, read_repair: false, ..spec() };
+    let spec =
+        Spec { hints: false, anti_entropy_interval: None, read_repair: false, ..default_spec() };
     let mut cluster = TestCluster::new(23, 3, spec, &[]);
     let replicas = cluster.replicas("x");
     cluster.crash(replicas[2]);
     cluster.put(0, "x", "one");
     cluster.start(replicas[2]);
     // The only remaining copy is unreachable.
-    cluster.apply(|world, out| world.wipe(replicas[0], out));
+    cluster.with_world(|world, out| world.wipe(replicas[0], out));
     cluster.isolate(replicas[1]);
     cluster.start(replicas[0]);
     let get = |cluster: &mut TestCluster| cluster.execute(1, Request::Get(Key::new("x"), None));

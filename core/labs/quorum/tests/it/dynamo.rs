@@ -28,7 +28,7 @@ const CARTS: u64 = 50;
 #[derive(Clone, Copy)]
 struct CartWorkload {
     /// Number of read-modify-write rounds, each on one cart.
-    visits: u64,
+    rounds: u64,
     /// Rounds per million in which robots write the same cart concurrently.
     robots_ppm: u32,
     /// Enables crashes and partitions.
@@ -38,8 +38,8 @@ struct CartWorkload {
 struct TestCluster {
     world: World<Process>,
     /// Reads by the number of versions that they returned.
-    versions: BTreeMap<usize, u64>,
-    failed: u64,
+    reads_by_version_count: BTreeMap<usize, u64>,
+    failed_ops: u64,
 }
 
 impl TestCluster {
@@ -55,7 +55,7 @@ impl TestCluster {
             world.add(u64::from(node), Config::Node(config.clone()), DiskProfile::default());
         }
         for client in 0..CLIENTS {
-            let start = QuorumRouterConfig {
+            let router_config = QuorumRouterConfig {
                 layout: layout.clone(),
                 lww: false,
                 sloppy: false,
@@ -64,18 +64,17 @@ impl TestCluster {
                 write_quorum: spec.write_quorum(),
             };
             let (timeout, deadline) = (Duration::millis(150), Duration::millis(600));
-            let config =
-                Rc::new(ClientConfig::new((timeout, deadline), start));
+            let config = Rc::new(ClientConfig::new((timeout, deadline), router_config));
             world.add(100 + u64::from(client), Config::Client(config), DiskProfile::default());
         }
-        let mut cluster = Self { world, versions: BTreeMap::new(), failed: 0 };
+        let mut cluster = Self { world, reads_by_version_count: BTreeMap::new(), failed_ops: 0 };
         for node in 0..NODES + CLIENTS {
-            cluster.apply(|world, out| world.start(NodeId(node), out));
+            cluster.with_world(|world, out| world.start(NodeId(node), out));
         }
         cluster
     }
 
-    fn apply(&mut self, action: impl FnOnce(&mut World<Process>, &mut Vec<Event<Process>>)) {
+    fn with_world(&mut self, action: impl FnOnce(&mut World<Process>, &mut Vec<Event<Process>>)) {
         let mut out = Vec::new();
         action(&mut self.world, &mut out);
         for event in out {
@@ -84,10 +83,10 @@ impl TestCluster {
                     versions,
                     ..
                 })) if !versions.is_empty() => {
-                    *self.versions.entry(versions.len()).or_default() += 1;
+                    *self.reads_by_version_count.entry(versions.len()).or_default() += 1;
                 }
                 SimEventKind::Traced(NodeEvent::Lab(QuorumEvent::Abandoned { .. })) => {
-                    self.failed += 1;
+                    self.failed_ops += 1;
                 }
                 _ => {}
             }
@@ -96,7 +95,7 @@ impl TestCluster {
 
     fn run(&mut self, duration: Duration) {
         let until = self.world.now() + duration;
-        self.apply(|world, out| {
+        self.with_world(|world, out| {
             while world.next_due().is_some_and(|due| due <= until) {
                 world.step(out);
             }
@@ -105,7 +104,7 @@ impl TestCluster {
     }
 
     fn submit(&mut self, client: u64, request: Request) {
-        self.apply(|world, out| {
+        self.with_world(|world, out| {
             world.request(NodeId(NODES + client as u32), request, out);
         });
     }
@@ -113,19 +112,19 @@ impl TestCluster {
     fn inject_fault(&mut self, rng: &mut Rng) {
         let node = NodeId(rng.below(u64::from(NODES)) as u32);
         match rng.below(4) {
-            0 => self.apply(|world, out| world.crash(node, out)),
+            0 => self.with_world(|world, out| world.crash(node, out)),
             1 => {
                 let (left, right) = (Vec::from([node]), Vec::from([node]));
                 let (left, right) = (NodeSelector::Only(left), NodeSelector::AllExcept(right));
-                self.apply(|world, out| {
+                self.with_world(|world, out| {
                     world.partition(NetworkPartition { left, right, one_way: false }, out);
                 });
             }
             _ => {
-                self.apply(World::heal);
+                self.with_world(World::heal);
                 for node in (0..NODES).map(NodeId) {
                     if self.world.power(node) == PowerState::Down {
-                        self.apply(|world, out| world.start(node, out));
+                        self.with_world(|world, out| world.start(node, out));
                     }
                 }
             }
@@ -134,26 +133,26 @@ impl TestCluster {
 }
 
 /// In each round, every writer reads the cart and writes it back.
-fn run_workload(run: CartWorkload) -> TestCluster {
+fn run_workload(workload: CartWorkload) -> TestCluster {
     let (mut cluster, mut rng) = (TestCluster::new(7), Rng::derive(7, 23));
-    for visit in 0..run.visits {
+    for round in 0..workload.rounds {
         let key = Key::new(&format!("cart{}", rng.below(CARTS)));
         // After the first robot, each further one joins with probability 1/2.
-        let mut writers = 1 + u64::from(rng.bernoulli(run.robots_ppm));
+        let mut writers = 1 + u64::from(rng.bernoulli(workload.robots_ppm));
         while (2..u64::from(CLIENTS)).contains(&writers) && rng.bernoulli(500_000) {
             writers += 1;
         }
         for client in 0..writers {
             cluster.submit(client, Request::Get(key.clone(), None));
         }
-        cluster.run(Duration::millis(if run.failures { 700 } else { 10 }));
+        cluster.run(Duration::millis(if workload.failures { 700 } else { 10 }));
         for client in 0..writers {
-            let stamp = (visit * u64::from(CLIENTS) + client) as u32;
+            let stamp = (round * u64::from(CLIENTS) + client) as u32;
             let value = Box::new(Value::Filler { stamp, bytes: 8 });
             cluster.submit(client, Request::Put(key.clone(), value, None));
         }
-        cluster.run(Duration::millis(if run.failures { 700 } else { 10 }));
-        if run.failures && rng.bernoulli(400_000) {
+        cluster.run(Duration::millis(if workload.failures { 700 } else { 10 }));
+        if workload.failures && rng.bernoulli(400_000) {
             cluster.inject_fault(&mut rng);
         }
     }
@@ -163,24 +162,30 @@ fn run_workload(run: CartWorkload) -> TestCluster {
 #[test]
 #[ignore = "full tier: the estimate needs 100,000 operations"]
 fn siblings_come_from_concurrent_writers_not_failures() {
-    let robots = run_workload(CartWorkload { visits: 100_000, robots_ppm: 600, failures: false });
-    let failures = run_workload(CartWorkload { visits: 4_000, robots_ppm: 0, failures: true });
-    let share = |cluster: &TestCluster, count: usize| {
-        let all: u64 = cluster.versions.values().sum();
-        cluster.versions.get(&count).copied().unwrap_or(0) as f64 * 100.0 / all as f64
+    let robots = run_workload(CartWorkload { rounds: 100_000, robots_ppm: 600, failures: false });
+    let failures = run_workload(CartWorkload { rounds: 4_000, robots_ppm: 0, failures: true });
+    let percent_of_reads = |cluster: &TestCluster, count: usize| {
+        let total_reads: u64 = cluster.reads_by_version_count.values().sum();
+        cluster.reads_by_version_count.get(&count).copied().unwrap_or(0) as f64 * 100.0
+            / total_reads as f64
     };
     println!("versions   paper       robots, no failures   failures, one writer");
-    for (count, paper) in [(1, 99.94), (2, 0.00057), (3, 0.00047), (4, 0.00009)] {
-        let (measured, failing) = (share(&robots, count), share(&failures, count));
-        println!("{count}        {paper:9.5} % {measured:12.5} % {failing:20.5} %");
+    for (count, published_percent) in [(1, 99.94), (2, 0.00057), (3, 0.00047), (4, 0.00009)] {
+        let (with_robots, with_failures) =
+            (percent_of_reads(&robots, count), percent_of_reads(&failures, count));
+        println!(
+            "{count}        {published_percent:9.5} % {with_robots:12.5} % {with_failures:20.5} %"
+        );
     }
-    println!("{} operations failed under failures", failures.failed);
-    let one = share(&robots, 1);
-    assert!((one - 99.94).abs() < 0.03, "{one}");
+    println!("{} operations failed under failures", failures.failed_ops);
+    let single_version_percent = percent_of_reads(&robots, 1);
+    assert!((single_version_percent - 99.94).abs() < 0.03, "{single_version_percent}");
     // There are never more versions than writers.
-    assert!(robots.versions.keys().all(|count| (1..=CLIENTS as usize).contains(count)));
-    assert!(robots.versions.len() > 2, "{:?}", robots.versions);
-    assert_eq!(robots.failed, 0);
-    assert!(failures.failed > 100, "{}", failures.failed);
-    assert_eq!(failures.versions.len(), 1, "{:?}", failures.versions);
+    assert!(
+        robots.reads_by_version_count.keys().all(|count| (1..=CLIENTS as usize).contains(count))
+    );
+    assert!(robots.reads_by_version_count.len() > 2, "{:?}", robots.reads_by_version_count);
+    assert_eq!(robots.failed_ops, 0);
+    assert!(failures.failed_ops > 100, "{}", failures.failed_ops);
+    assert_eq!(failures.reads_by_version_count.len(), 1, "{:?}", failures.reads_by_version_count);
 }

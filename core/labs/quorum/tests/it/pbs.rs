@@ -24,17 +24,17 @@ const CLIENT: NodeId = NodeId(99);
 struct LatencyModel {
     pareto_share: f64,
     pareto_min: f64,
-    alpha: f64,
-    lambda: f64,
+    pareto_shape: f64,
+    exponential_rate: f64,
 }
 
 impl LatencyModel {
     #[expect(clippy::disallowed_methods, reason = "results are compared with a tolerance")]
     fn sample(&self, rng: &mut Rng) -> Duration {
-        let mut unit = || ((rng.next_u64() >> 11) as f64 + 0.5) / (1_u64 << 53) as f64;
-        let millis = match unit() < self.pareto_share {
-            true => self.pareto_min / unit().powf(1.0 / self.alpha),
-            false => -unit().ln() / self.lambda,
+        let mut uniform = || ((rng.next_u64() >> 11) as f64 + 0.5) / (1_u64 << 53) as f64;
+        let millis = match uniform() < self.pareto_share {
+            true => self.pareto_min / uniform().powf(1.0 / self.pareto_shape),
+            false => -uniform().ln() / self.exponential_rate,
         };
         Duration((millis * 1_000.0) as u64)
     }
@@ -42,19 +42,35 @@ impl LatencyModel {
 
 // The paper's fits to production latencies at LinkedIn (LNKD-SSD, LNKD-DISK) and Yammer (YMMR).
 
-const SSD: LatencyModel =
-    LatencyModel { pareto_share: 0.9122, pareto_min: 0.235, alpha: 10.0, lambda: 1.66 };
-const DISK_WRITE: LatencyModel =
-    LatencyModel { pareto_share: 0.38, pareto_min: 1.05, alpha: 1.51, lambda: 0.183 };
-const YMMR_WRITE: LatencyModel =
-    LatencyModel { pareto_share: 0.939, pareto_min: 3.0, alpha: 3.35, lambda: 0.0028 };
-const YMMR_REST: LatencyModel =
-    LatencyModel { pareto_share: 0.982, pareto_min: 1.5, alpha: 3.8, lambda: 0.0217 };
+const SSD: LatencyModel = LatencyModel {
+    pareto_share: 0.9122,
+    pareto_min: 0.235,
+    pareto_shape: 10.0,
+    exponential_rate: 1.66,
+};
+const DISK_WRITE: LatencyModel = LatencyModel {
+    pareto_share: 0.38,
+    pareto_min: 1.05,
+    pareto_shape: 1.51,
+    exponential_rate: 0.183,
+};
+const YAMMER_WRITE: LatencyModel = LatencyModel {
+    pareto_share: 0.939,
+    pareto_min: 3.0,
+    pareto_shape: 3.35,
+    exponential_rate: 0.0028,
+};
+const YAMMER_OTHER: LatencyModel = LatencyModel {
+    pareto_share: 0.982,
+    pareto_min: 1.5,
+    pareto_shape: 3.8,
+    exponential_rate: 0.0217,
+};
 
 #[derive(Clone, Copy)]
 enum NetworkModel {
     /// One distribution for writes and another for all other messages.
-    Latency { write: LatencyModel, rest: LatencyModel },
+    Latency { write: LatencyModel, other: LatencyModel },
     /// Each request reaches a single random replica.
     RandomReplica,
 }
@@ -124,15 +140,15 @@ impl TestCluster {
                     Effect::Send { message: Message::Replicate { .. } | Message::Read { .. }, .. }
                 )
             };
-            let chosen = self
+            let chosen_request = self
                 .rng
                 .below(effects.iter().filter(|it| is_replica_request(it)).count().max(1) as u64);
-            let mut number = 0;
+            let mut request_index = 0;
             for effect in effects {
                 let to_replica = is_replica_request(&effect);
                 match effect {
                     Effect::Persist(_) => self.durable_writes[node.index()] += 1,
-                    Effect::SetTimer { timer: timer @ Timer::LocalWriteDurable(_), .. } => {
+                    Effect::SetTimer { timer: timer @ Timer::LocalWriteDurable { .. }, .. } => {
                         inputs.push(Input::Timer(timer));
                     }
                     Effect::Send { to, message } if to == CLIENT => {
@@ -140,15 +156,15 @@ impl TestCluster {
                     }
                     Effect::Send { to, message } => {
                         let delay = match self.network {
-                            NetworkModel::Latency { write, rest } => match &message {
+                            NetworkModel::Latency { write, other } => match &message {
                                 Message::Replicate { .. } => Some(write.sample(&mut self.rng)),
-                                _ => Some(rest.sample(&mut self.rng)),
+                                _ => Some(other.sample(&mut self.rng)),
                             },
-                            NetworkModel::RandomReplica => {
-                                (!to_replica || number == chosen).then_some(Duration::ZERO)
-                            }
+                            NetworkModel::RandomReplica => (!to_replica
+                                || request_index == chosen_request)
+                                .then_some(Duration::ZERO),
                         };
-                        number += u64::from(to_replica);
+                        request_index += u64::from(to_replica);
                         if let Some(delay) = delay {
                             let due = self.now + delay;
                             let seq = self.in_flight.len() as u64;
@@ -188,9 +204,9 @@ impl TestCluster {
             version: Version(version),
             value: Value::Filler { stamp: version as u32, bytes: 8 },
         };
-        let (op, key, seen) = (version as u32, key.clone(), VersionVector::default());
-        let dot = Dot { actor: Actor(1), count: version };
-        let put = PutRequest { op, key, cell, dot, context: seen, level: None };
+        let (op, key, context) = (version as u32, key.clone(), VersionVector::default());
+        let dot = Dot { actor: Actor(1), counter: version };
+        let put = PutRequest { op, key, cell, dot, context: context, level: None };
         self.execute(coordinator, Message::Put(Box::new(put))).0
     }
 
@@ -213,73 +229,73 @@ fn t_visibility(
     after_ms: f64,
     trials: u64,
 ) -> f64 {
-    let mut found = 0_u64;
+    let mut fresh_reads = 0_u64;
     for trial in 0..trials {
         let mut cluster = TestCluster::new(trial, read, write, network);
         let key = Key::new("k");
-        let others = cluster.layout.preference_list(&key).fallbacks;
-        cluster.put(others[0], &key, 1);
+        let non_replicas = cluster.layout.preference_list(&key).fallbacks;
+        cluster.put(non_replicas[0], &key, 1);
         let at = cluster.now + Duration((after_ms * 1_000.0) as u64);
         cluster.run(Some(at));
         cluster.now = at;
         // The version read is 1 if the write is visible and 0 otherwise.
-        found += cluster.get(others[1], &key);
+        fresh_reads += cluster.get(non_replicas[1], &key);
     }
-    found as f64 * 100.0 / trials as f64
+    fresh_reads as f64 * 100.0 / trials as f64
 }
 
 /// Percentage of reads that return one of the last `versions` versions.
 fn k_staleness(versions: u64, trials: u64) -> f64 {
-    let mut found = 0;
+    let mut fresh_reads = 0;
     for trial in 0..trials {
         let mut cluster = TestCluster::new(trial, 1, 1, NetworkModel::RandomReplica);
         let key = Key::new("k");
-        let others = cluster.layout.preference_list(&key).fallbacks;
-        let all = versions + 3;
-        for version in 1..=all {
-            cluster.put(others[0], &key, version);
+        let non_replicas = cluster.layout.preference_list(&key).fallbacks;
+        let write_count = versions + 3;
+        for version in 1..=write_count {
+            cluster.put(non_replicas[0], &key, version);
             cluster.run(Some(cluster.now));
         }
-        found += u64::from(cluster.get(others[1], &key) + versions > all);
+        fresh_reads += u64::from(cluster.get(non_replicas[1], &key) + versions > write_count);
     }
-    found as f64 * 100.0 / trials as f64
+    fresh_reads as f64 * 100.0 / trials as f64
 }
 
 #[test]
 #[ignore = "full tier: the estimates need 84,000 trials"]
 fn staleness_matches_pbs_paper() {
-    let ssd = NetworkModel::Latency { write: SSD, rest: SSD };
-    let disk = NetworkModel::Latency { write: DISK_WRITE, rest: SSD };
-    let ymmr = NetworkModel::Latency { write: YMMR_WRITE, rest: YMMR_REST };
+    let ssd = NetworkModel::Latency { write: SSD, other: SSD };
+    let disk = NetworkModel::Latency { write: DISK_WRITE, other: SSD };
+    let yammer = NetworkModel::Latency { write: YAMMER_WRITE, other: YAMMER_OTHER };
     println!("model  R W   after      paper measured");
     let mut mismatches = Vec::new();
-    for (name, network, quorum, after_ms, paper, tolerance) in [
+    for (name, network, quorum, after_ms, published, tolerance) in [
         ("SSD", ssd, (1, 1), 0.0, 97.4, 0.6),
         ("SSD", ssd, (1, 1), 1.85, 99.9, 0.1),
         ("disk", disk, (1, 1), 0.0, 43.9, 1.5),
         ("disk", disk, (1, 1), 45.5, 99.9, 0.15),
-        ("YMMR", ymmr, (1, 1), 1364.0, 99.9, 0.15),
-        ("YMMR", ymmr, (2, 1), 202.0, 99.9, 0.25),
+        ("YMMR", yammer, (1, 1), 1364.0, 99.9, 0.15),
+        ("YMMR", yammer, (2, 1), 202.0, 99.9, 0.25),
         ("SSD", ssd, (2, 2), 0.0, 100.0, 0.0),
         ("disk", disk, (2, 2), 0.0, 100.0, 0.0),
     ] {
         let measured = t_visibility(network, quorum, after_ms, 8_000);
         println!(
-            "{name:6} {} {} {after_ms:7.2} ms {paper:7.2} % {measured:7.2} %",
+            "{name:6} {} {} {after_ms:7.2} ms {published:7.2} % {measured:7.2} %",
             quorum.0, quorum.1
         );
-        if (measured - paper).abs() > tolerance + 1e-9 {
+        if (measured - published).abs() > tolerance + 1e-9 {
             mismatches.push(format!(
-                "{name} {quorum:?} after {after_ms} ms: published {paper}, measured {measured}"
+                "{name} {quorum:?} after {after_ms} ms: published {published}, measured {measured}"
             ));
         }
     }
     println!("k-staleness, N=3 R=W=1: found within the last k versions");
-    for (versions, paper) in [(1, 33.3), (2, 55.6), (3, 70.4), (5, 86.8), (10, 98.3)] {
+    for (versions, published) in [(1, 33.3), (2, 55.6), (3, 70.4), (5, 86.8), (10, 98.3)] {
         let measured = k_staleness(versions, 4_000);
-        println!("k={versions:2}  {paper:6.1} % {measured:6.1} %");
-        if (measured - paper).abs() > 2.5 {
-            mismatches.push(format!("k={versions}: published {paper}, measured {measured}"));
+        println!("k={versions:2}  {published:6.1} % {measured:6.1} %");
+        if (measured - published).abs() > 2.5 {
+            mismatches.push(format!("k={versions}: published {published}, measured {measured}"));
         }
     }
     assert!(mismatches.is_empty(), "\n{}", mismatches.join("\n"));

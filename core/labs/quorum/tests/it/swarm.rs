@@ -39,18 +39,18 @@ fn invariants_hold_under_random_faults() {
         }
         let coverage = run.coverage;
         for (sum, value) in [
-            (&mut totals.reads, coverage.reads),
-            (&mut totals.losses, coverage.losses),
+            (&mut totals.checked_reads, coverage.checked_reads),
+            (&mut totals.lost_copies, coverage.lost_copies),
             (&mut totals.reconverged, coverage.reconverged),
-            (&mut totals.deletes, coverage.deletes),
+            (&mut totals.reads_after_delete, coverage.reads_after_delete),
             (&mut totals.siblings, coverage.siblings),
-            (&mut totals.repairs, coverage.repairs),
+            (&mut totals.read_repairs, coverage.read_repairs),
             (&mut totals.hints, coverage.hints),
             (&mut totals.hints_delivered, coverage.hints_delivered),
             (&mut totals.tree_diffs, coverage.tree_diffs),
             (&mut totals.tombstones_purged, coverage.tombstones_purged),
             (&mut totals.quorum_failures, coverage.quorum_failures),
-            (&mut totals.wiped, coverage.wiped),
+            (&mut totals.disk_wipes, coverage.disk_wipes),
             (&mut totals.local_reads, coverage.local_reads),
             (&mut totals.events, coverage.events),
         ] {
@@ -71,12 +71,12 @@ fn invariants_hold_under_random_faults() {
     if !scale::is_replay() {
         let runs = seeds.len() as u64;
         let counts = [
-            totals.reads,
-            totals.losses,
+            totals.checked_reads,
+            totals.lost_copies,
             totals.reconverged,
-            totals.deletes,
+            totals.reads_after_delete,
             totals.siblings,
-            totals.repairs,
+            totals.read_repairs,
         ];
         assert!(counts.iter().all(|count| *count > runs / 3), "{totals:?}");
         let counts = [
@@ -85,7 +85,7 @@ fn invariants_hold_under_random_faults() {
             totals.tree_diffs,
             totals.tombstones_purged,
             totals.quorum_failures,
-            totals.wiped,
+            totals.disk_wipes,
         ];
         assert!(counts.iter().all(|count| *count > runs / 3), "{totals:?}");
         assert!(

@@ -47,7 +47,13 @@ fn invariants_hold_for_all_seeds() {
     let totals = sweep(&seeds, |seed| {
         let session = run_headless(LABS, &scenario(seed));
         assert_eq!(session.diagnostics(), []);
-        let names = ["checked-reads", "repaired-records", "tombstones-purged", "hints-delivered", "operations"];
+        let names = [
+            "checked-reads",
+            "repaired-records",
+            "tombstones-purged",
+            "hints-delivered",
+            "operations",
+        ];
         let verdicts = session.verdicts();
         let untested = ["quorum-intersection", "no-resurrection", "converged", "no-lost-writes"]
             .map(|name| u64::from(verdicts.iter().any(|it| it.text == name && it.is_untested())));
@@ -57,12 +63,19 @@ fn invariants_hold_for_all_seeds() {
     if scale::is_replay() {
         return;
     }
-    let [checked, repaired, collected, delivered, operations, untested @ .., kept_untested] =
-        totals;
+    let [
+        checked_reads,
+        repaired_records,
+        purged_tombstones,
+        delivered_hints,
+        operations,
+        untested @ ..,
+        durability_untested,
+    ] = totals;
     let runs = seeds.len() as u64;
-    assert!(checked > runs * 100 && repaired > runs && collected > runs);
-    assert!(delivered > runs && operations > runs * 300);
+    assert!(checked_reads > runs * 100 && repaired_records > runs && purged_tombstones > runs);
+    assert!(delivered_hints > runs && operations > runs * 300);
     assert!(untested.iter().all(|count| 10 * count < runs));
     // Only the minority of schedules that lose a disk exercise the durability invariant.
-    assert!(10 * kept_untested < 9 * runs);
+    assert!(10 * durability_untested < 9 * runs);
 }

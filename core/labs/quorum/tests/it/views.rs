@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use shardlab_lab_quorum::fact::{
+use shardlab_lab_quorum::inspect::{
     MERKLE_LEAVES, hints, key_replicas, merkle_diffs, most_divergent_key,
 };
 use shardlab_runtime::session::{Session, Time};
@@ -24,7 +24,7 @@ fn session_at(name: &str, micros: u64) -> Session {
 fn hints_are_shown_until_delivered() {
     let (during_outage, recovered) =
         (session_at("quorum-hints.lab", 3_000_000), session_at("quorum-hints.lab", 9_000_000));
-    let pending = hints(during_outage.site(0));
+    let pending = hints(during_outage.cluster_nodes(0));
     assert!(!pending.is_empty());
     for hint in &pending {
         assert_eq!(during_outage.name(hint.target), "n2");
@@ -32,39 +32,46 @@ fn hints_are_shown_until_delivered() {
     }
     let total: u32 = pending.iter().map(|hint| hint.count).sum();
     let nodes = during_outage.snapshot().nodes;
-    let shown = nodes.iter().flat_map(|node| &node.badges).filter(|sign| sign.contains("hint"));
+    let shown = nodes.iter().flat_map(|node| &node.badges).filter(|badge| badge.contains("hint"));
     let shown: u32 = shown
-        .map(|sign| sign.split(' ').next().and_then(|count| count.parse::<u32>().ok()).unwrap_or(0))
+        .map(|badge| {
+            badge.split(' ').next().and_then(|count| count.parse::<u32>().ok()).unwrap_or(0)
+        })
         .sum();
     assert_eq!(total, shown);
-    assert_eq!(hints(recovered.site(0)), []);
-    assert_eq!(merkle_diffs(recovered.site(0)), Some(Vec::new()));
+    assert_eq!(hints(recovered.cluster_nodes(0)), []);
+    assert_eq!(merkle_diffs(recovered.cluster_nodes(0)), Some(Vec::new()));
 }
 
 #[test]
 fn key_view_shows_stale_replica_and_hint_holder() {
     let session = session_at("quorum-hints.lab", 3_000_000);
-    let key = most_divergent_key(session.site(0)).expect("a key should have been written");
-    let found = key_replicas(session.site(0), &key).expect("the cluster should have storage nodes");
+    let key = most_divergent_key(session.cluster_nodes(0)).expect("a key should have been written");
+    let key_view = key_replicas(session.cluster_nodes(0), &key)
+        .expect("the cluster should have storage nodes");
     let replicas: Vec<_> =
-        found.copies.iter().filter(|copy| copy.preference_rank.is_some()).collect();
+        key_view.copies.iter().filter(|copy| copy.preference_rank.is_some()).collect();
     assert_eq!(
         replicas.iter().map(|copy| copy.preference_rank).collect::<Vec<_>>(),
         [Some(1), Some(2), Some(3)]
     );
-    let stale: Vec<_> = replicas.iter().filter(|copy| !copy.is_newest).collect();
-    assert!(stale.len() == 1 && stale[0].name == "n2" && !stale[0].is_up, "{found:?}");
-    let hint_holder = found.copies.iter().find(|copy| !copy.hints.is_empty()).expect("a node should hold a hint");
+    let stale: Vec<_> = replicas.iter().filter(|copy| !copy.is_up_to_date).collect();
+    assert!(stale.len() == 1 && stale[0].name == "n2" && !stale[0].is_up, "{key_view:?}");
+    let hint_holder = key_view
+        .copies
+        .iter()
+        .find(|copy| !copy.hints.is_empty())
+        .expect("a node should hold a hint");
     assert_eq!(hint_holder.hints[0].0, "n2");
     assert!(
-        found.summary.starts_with("2 of 3 replicas are up to date; stale: n2."),
+        key_view.summary.starts_with("2 of 3 replicas are up to date; stale: n2."),
         "{}",
-        found.summary
+        key_view.summary
     );
     assert!(
-        found.summary.contains(&format!("{} holds a hint for n2.", hint_holder.name)),
+        key_view.summary.contains(&format!("{} holds a hint for n2.", hint_holder.name)),
         "{}",
-        found.summary
+        key_view.summary
     );
     // The key lookup panel names the same nodes in the same order.
     let location = session.locate_key(&key).into_iter().find(|view| view.cluster == Some(0));
@@ -72,7 +79,7 @@ fn key_view_shows_stale_replica_and_hint_holder() {
     let names: Vec<&str> = replicas.iter().map(|copy| copy.name.as_str()).collect();
     assert_eq!(names[0], location.owner);
     assert_eq!(&names[1..], location.replicas);
-    assert_eq!(location.position, found.position);
+    assert_eq!(location.position, key_view.position);
 }
 
 #[test]
@@ -81,29 +88,35 @@ fn siblings_are_shown_until_resolved() {
         session_at("quorum-siblings.lab", 7_000_000),
         session_at("quorum-siblings.lab", 11_500_000),
     );
-    assert_eq!(most_divergent_key(diverged.site(0)).as_deref(), Some("cart"));
-    let found = key_replicas(diverged.site(0), "cart").expect("the cluster should have storage nodes");
-    assert!(found.copies.iter().all(|copy| copy.values.len() == 2), "{found:?}");
-    assert!(found.summary.contains("Concurrent writes left 2 siblings"), "{}", found.summary);
-    assert!(diverged.snapshot().nodes[0].badges.iter().any(|sign| sign == "1 × siblings"));
-    let found = key_replicas(resolved.site(0), "cart").expect("the cluster should have storage nodes");
-    assert!(found.copies.iter().all(|copy| copy.values == ["milk, bread, eggs"]), "{found:?}");
-    let unknown =
-        key_replicas(resolved.site(0), "unwritten-key").expect("the cluster should have storage nodes");
+    assert_eq!(most_divergent_key(diverged.cluster_nodes(0)).as_deref(), Some("cart"));
+    let key_view = key_replicas(diverged.cluster_nodes(0), "cart")
+        .expect("the cluster should have storage nodes");
+    assert!(key_view.copies.iter().all(|copy| copy.values.len() == 2), "{key_view:?}");
+    assert!(key_view.summary.contains("Concurrent writes left 2 siblings"), "{}", key_view.summary);
+    assert!(diverged.snapshot().nodes[0].badges.iter().any(|badge| badge == "1 × siblings"));
+    let key_view = key_replicas(resolved.cluster_nodes(0), "cart")
+        .expect("the cluster should have storage nodes");
+    assert!(
+        key_view.copies.iter().all(|copy| copy.values == ["milk, bread, eggs"]),
+        "{key_view:?}"
+    );
+    let unknown = key_replicas(resolved.cluster_nodes(0), "unwritten-key")
+        .expect("the cluster should have storage nodes");
     assert_eq!(unknown.summary, "This key has not been written.");
 }
 
 #[test]
 fn merkle_diffs_identify_stale_node() {
     let session = session_at("quorum-anti-entropy.lab", 4_001_000);
-    let diffs = merkle_diffs(session.site(0)).expect("the store should be small enough to diff");
+    let diffs =
+        merkle_diffs(session.cluster_nodes(0)).expect("the store should be small enough to diff");
     assert!(!diffs.is_empty());
     for pair in &diffs {
         assert!(pair.node == "n2" || pair.peer == "n2", "{pair:?}");
         assert!(pair.leaves.is_sorted() && pair.leaves.iter().all(|leaf| *leaf < MERKLE_LEAVES));
     }
     assert_eq!(
-        merkle_diffs(session_at("quorum-anti-entropy.lab", 8_500_000).site(0)),
+        merkle_diffs(session_at("quorum-anti-entropy.lab", 8_500_000).cluster_nodes(0)),
         Some(Vec::new())
     );
 }
@@ -115,19 +128,19 @@ fn violations(scenario: &str) -> Vec<String> {
     while !session.compute(1_000) {}
     let verdicts = session.verdicts();
     assert!(!verdicts.is_empty());
-    let violations = verdicts.into_iter().filter(|verdict| {
-        verdict.holds == Some(false) && !verdict.is_untested()
-    });
+    let violations = verdicts
+        .into_iter()
+        .filter(|verdict| verdict.holds == Some(false) && !verdict.is_untested());
     violations.map(|verdict| format!("{}: {}", verdict.text, verdict.reason)).collect()
 }
 
 /// The delete's first attempt arrives after a write that began once the delete had completed.
 #[test]
 fn delayed_delete_preserves_later_write() {
-    let scenario = |grace: &str, late: &str| {
+    let scenario = |grace: &str, latency: &str| {
         format!(
             "seed 3\nend 12s\nnetwork latency 1ms\nquorum 3 nodes, 3 replicas{grace}\n\
-             link c1 -> n1 n2 latency {late}\n\
+             link c1 -> n1 n2 latency {latency}\n\
              at 500ms c3: put x first\nat 1s c1: delete x\nat 3s c2: put x precious by ALL\n\
              at 10s c3: get x by ALL\n\
              expect no-lost-writes\nexpect quorum-intersection\nexpect fresh\nexpect linearizable\n"
@@ -208,14 +221,14 @@ fn rebuild_completes_only_when_durable() {
     let puts = "at 2501ms c2: put y one by ONE\nat 2502ms c3: put z one by ONE\n\
                 at 2503ms c4: put u one by ONE\n";
     // Tear either the first write after the restart or the last write of the rebuild.
-    let first = format!(
+    let tear_first_write = format!(
         "at 2s disk n1 sync 300ms\nat 2500ms restart n1\n{puts}at 2599ms tear n1\nat 2600ms crash n1\n"
     );
-    let last = format!(
+    let tear_last_write = format!(
         "link n3 -> n1 latency 40ms\nlink n2 -> n1 latency 20ms\nat 2500ms restart n1\n{puts}\
          at 2520ms disk n1 sync 300ms\nat 2569ms tear n1\nat 2570ms crash n1\n"
     );
-    for commands in [first, last] {
+    for commands in [tear_first_write, tear_last_write] {
         // The seed decides which writes survive the crash.
         for seed in 1..=20 {
             let scenario = scenario(&commands).replace("seed 1\n", &format!("seed {seed}\n"));
@@ -240,8 +253,7 @@ fn hint_for_any_write_never_expires() {
     for key in ["a", "b", "c", "d", "e", "f", "g", "h", "i", "j", "k", "l"] {
         scenario += &format!("at 1s c1: put {key} one by ANY\nat 8s c1: get {key} by ALL\n");
     }
-    scenario +=
-        "at 900ms crash n1 n2 n3 n4 n5\nat 4s restart n1 n2 n3 n4 n5\nexpect no-lost-writes\nexpect fresh\n";
+    scenario += "at 900ms crash n1 n2 n3 n4 n5\nat 4s restart n1 n2 n3 n4 n5\nexpect no-lost-writes\nexpect fresh\n";
     assert_eq!(violations(&scenario), [""; 0]);
 }
 
@@ -281,7 +293,7 @@ fn repair_command_syncs_stale_node() {
     };
     let holds = |commands: &str| {
         let mut session = Session::open(LABS, &scenario(commands));
-        let only_warnings = session.diagnostics().iter().all(|one| one.is_warning);
+        let only_warnings = session.diagnostics().iter().all(|diagnostic| diagnostic.is_warning);
         assert!(only_warnings, "{:?}", session.diagnostics());
         while !session.compute(10_000) {}
         session.verdicts().iter().all(|verdict| verdict.holds == Some(true))

@@ -15,31 +15,32 @@ const COMMAND_TIMEOUT: Duration = Duration::seconds(10);
 impl super::Replica {
     /// Sends the outstanding join or leave request, if any, and schedules a retry.
     pub(super) fn send_membership_request(&mut self, ctx: &mut ProcessContext<'_>) {
-        let me = ctx.id;
-        let Some(message) = self.membership_request(me) else { return };
+        let local_id = ctx.id;
+        let Some(message) = self.membership_request(local_id) else { return };
         ctx.set_timer(Timer::MembershipRetry, MEMBERSHIP_RETRY_INTERVAL);
         let initial_voters = &self.config.initial_voters;
         let leader = self.raft().leader();
-        let to = leader.or_else(|| {
-            let at = ctx.rng.below(initial_voters.len().max(1) as u64) as usize;
-            initial_voters.get(at).copied()
+        let recipient = leader.or_else(|| {
+            let index = ctx.rng.below(initial_voters.len().max(1) as u64) as usize;
+            initial_voters.get(index).copied()
         });
-        match to {
-            Some(to) if to == me => self.handle_membership_request(me, None),
+        match recipient {
+            Some(to) if to == local_id => self.handle_membership_request(local_id, None),
             Some(to) => ctx.send(to, message),
             None => {}
         }
     }
 
     /// The join or leave request that the current membership does not yet satisfy.
-    pub(super) fn membership_request(&self, me: NodeId) -> Option<Message> {
+    pub(super) fn membership_request(&self, local_id: NodeId) -> Option<Message> {
         let members = self.raft().members();
         if self.is_leaving {
-            return members.contains(me).then_some(Message::LeaveRequest);
+            return members.contains(local_id).then_some(Message::LeaveRequest);
         }
-        let voter = self.config.join_as_voter?;
-        let has_joined = members.is_voter(me) || (!voter && members.learners.contains(&me));
-        (!has_joined).then_some(Message::JoinRequest { voter })
+        let as_voter = self.config.join_as_voter?;
+        let has_joined =
+            members.is_voter(local_id) || (!as_voter && members.learners.contains(&local_id));
+        (!has_joined).then_some(Message::JoinRequest { voter: as_voter })
     }
 
     #[must_use]
@@ -48,8 +49,8 @@ impl super::Replica {
     }
 
     #[must_use]
-    pub fn has_membership_request(&self, me: NodeId) -> bool {
-        self.membership_request(me).is_some()
+    pub fn has_membership_request(&self, local_id: NodeId) -> bool {
+        self.membership_request(local_id).is_some()
     }
 
     /// Whether the node was told to leave since it last started.
@@ -62,14 +63,16 @@ impl super::Replica {
     pub(super) fn handle_membership_request(&mut self, node: NodeId, join_as_voter: Option<bool>) {
         self.join_requests.retain(|(joiner, _)| *joiner != node);
         match join_as_voter {
-            Some(voter) => self.join_requests.push((node, voter)),
+            Some(as_voter) => self.join_requests.push((node, as_voter)),
             None => {
                 let members = self.raft().members();
-                let without = |list: &[NodeId]| -> Rc<[NodeId]> {
+                let without_node = |list: &[NodeId]| -> Rc<[NodeId]> {
                     list.iter().copied().filter(|other| *other != node).collect()
                 };
-                let command =
-                    LeaderCommand::Members(without(&members.voters), without(&members.learners));
+                let command = LeaderCommand::Members {
+                    voters: without_node(&members.voters),
+                    learners: without_node(&members.learners),
+                };
                 if members.contains(node) && !members.is_joint() {
                     self.pending_command.get_or_insert((command, Time::NEVER));
                 }
@@ -85,23 +88,23 @@ impl super::Replica {
     pub(super) fn discard_obsolete_command(&mut self) {
         let members = self.raft().members();
         let Some((command, received_at)) = &self.pending_command else { return };
-        let done = match command {
+        let is_complete = match command {
             LeaderCommand::Transfer(to) => self.raft().leader() == Some(*to),
-            LeaderCommand::Members(voters, learners) => {
-                let same = |current: &[NodeId], target: &[NodeId]| {
+            LeaderCommand::Members { voters, learners } => {
+                let same_nodes = |current: &[NodeId], target: &[NodeId]| {
                     current.len() == target.len()
                         && target.iter().all(|node| current.contains(node))
                 };
                 !members.is_joint()
-                    && same(&members.voters, voters)
-                    && same(&members.learners, learners)
+                    && same_nodes(&members.voters, voters)
+                    && same_nodes(&members.learners, learners)
             }
         };
         // A message from an already crashed leader may have been in flight when the command
         // arrived.
         let (min_election_timeout, _) = self.config.raft.election_timeout;
         // A leaving node retries, so the next leader recreates its command.
-        if done
+        if is_complete
             || *received_at == Time::NEVER
             || self.raft().has_leader_contact_since(*received_at + min_election_timeout)
         {
@@ -117,11 +120,13 @@ impl super::Replica {
         if let Some((command, received_at)) = self.pending_command.clone() {
             let result = match &command {
                 _ if is_expired(received_at, ctx.now) => Err(RaftError::Busy),
-                LeaderCommand::Members(voters, learners) => ctx
-                    .within(|inner| self.raft_mut().reconfigure(voters, learners, inner))
+                LeaderCommand::Members { voters, learners } => ctx
+                    .run_embedded(|raft_ctx| {
+                        self.raft_mut().reconfigure(voters, learners, raft_ctx)
+                    })
                     .map(|_| ()),
                 LeaderCommand::Transfer(to) => {
-                    ctx.within(|inner| self.raft_mut().transfer(*to, inner))
+                    ctx.run_embedded(|raft_ctx| self.raft_mut().transfer(*to, raft_ctx))
                 }
             };
             // Only transient errors are retried, until the timeout.
@@ -136,9 +141,9 @@ impl super::Replica {
                 self.last_rejection = rejection;
             }
         }
-        let Some((joiner, voter)) = self.join_requests.first().copied() else { return };
+        let Some((joiner, as_voter)) = self.join_requests.first().copied() else { return };
         let members = self.raft().members().clone();
-        if members.is_voter(joiner) || (!voter && members.learners.contains(&joiner)) {
+        if members.is_voter(joiner) || (!as_voter && members.learners.contains(&joiner)) {
             self.join_requests.remove(0);
             return;
         }
@@ -148,19 +153,21 @@ impl super::Replica {
         // unresponsive.
         let (min_election_timeout, _) = self.config.raft.election_timeout;
         let other_is_catching_up = self.raft().progress().iter().any(|(node, progress)| {
-            let is_alive = progress.last_contact.is_some_and(|at| ctx.now.since(at) <= min_election_timeout);
+            let is_alive =
+                progress.last_contact.is_some_and(|at| ctx.now.since(at) <= min_election_timeout);
             members.is_pending_voter(*node) && is_alive
         });
         if members.is_pending_voter(joiner) || other_is_catching_up {
             return;
         }
         learners.retain(|learner| *learner != joiner);
-        if voter {
+        if as_voter {
             voters.push(joiner);
         } else {
             learners.push(joiner);
         }
         // A failed attempt is retried on the next input.
-        let _ = ctx.within(|inner| self.raft_mut().reconfigure(&voters, &learners, inner));
+        let _ =
+            ctx.run_embedded(|raft_ctx| self.raft_mut().reconfigure(&voters, &learners, raft_ctx));
     }
 }

@@ -11,7 +11,7 @@ fn run_and_check(text: &str) -> Session {
     session
 }
 
-const MIX: &str = "50% get 20% put 15% cas 15% append, keys uniform of 3";
+const WORKLOAD_MIX: &str = "50% get 20% put 15% cas 15% append, keys uniform of 3";
 
 #[test]
 fn minority_write_completes_after_heal() {
@@ -21,14 +21,17 @@ fn minority_write_completes_after_heal() {
          at 2010ms c1: put x minority\nat 5s heal\nat 12s c2: get x\nend 30s\nexpect linearizable\n\
          expect agreement\nexpect failed = 0\nexpect truncated >= 1\n",
     );
-    let answered = session
+    let reply_times_micros = session
         .events(0, session.event_count())
         .into_iter()
         .filter(|event| event.node_name == "c1" && event.kind == "completed")
         .map(|event| event.at.0)
         .collect::<Vec<_>>();
-    assert_eq!(answered.len(), 2);
-    assert!(answered[0] < 2_000_000 && answered[1] > 5_000_000, "{answered:?}");
+    assert_eq!(reply_times_micros.len(), 2);
+    assert!(
+        reply_times_micros[0] < 2_000_000 && reply_times_micros[1] > 5_000_000,
+        "{reply_times_micros:?}"
+    );
 }
 
 #[test]
@@ -43,7 +46,7 @@ fn full_restart_applies_each_command_once() {
 
 #[test]
 fn retried_append_applies_once_on_lossy_network() {
-    let mut repeated = 0;
+    let mut duplicate_commands = 0;
     for seed in 0..10 {
         let session = run_and_check(&format!(
             "seed {seed}\nnetwork latency 1ms..30ms, loss 15%, duplicate 10%, reorder 20%\n\
@@ -51,9 +54,9 @@ fn retried_append_applies_once_on_lossy_network() {
              traffic c: 60/s, 30% get 70% append, keys uniform of 1, 5 clients\n\
              at 15s stop-traffic c\nend 40s\nexpect linearizable\nexpect agreement\n"
         ));
-        repeated += metric(&session, "deduplicated");
+        duplicate_commands += metric(&session, "deduplicated");
     }
-    assert!(repeated > 0, "no command was ever sent twice");
+    assert!(duplicate_commands > 0, "no command was ever sent twice");
 }
 
 #[test]
@@ -64,16 +67,24 @@ fn only_majority_makes_progress() {
          every 100ms from 3s until 4s c2: put x there\nat 6s heal\nat 20s c2: get x\nend 70s\n\
          expect linearizable\nexpect agreement\n",
     );
-    let answers = |client: &str, from: u64, until: u64| {
+    let reply_count = |client: &str, from_micros: u64, until_micros: u64| {
         let events = session.events(0, session.event_count()).into_iter();
         events
             .filter(|event| event.node_name == client && event.kind == "completed")
-            .filter(|event| (from..until).contains(&event.at.0))
+            .filter(|event| (from_micros..until_micros).contains(&event.at.0))
             .count()
     };
-    assert_eq!(answers("c1", 2_000_000, 6_000_000), 0, "the minority should not serve requests");
-    assert!(answers("c2", 3_000_000, 6_000_000) >= 1, "the majority should serve requests");
-    assert_eq!(answers("c1", 6_000_000, 70_000_000), 1, "the blocked write should complete after the partition heals");
+    assert_eq!(
+        reply_count("c1", 2_000_000, 6_000_000),
+        0,
+        "the minority should not serve requests"
+    );
+    assert!(reply_count("c2", 3_000_000, 6_000_000) >= 1, "the majority should serve requests");
+    assert_eq!(
+        reply_count("c1", 6_000_000, 70_000_000),
+        1,
+        "the blocked write should complete after the partition heals"
+    );
 }
 
 #[test]
@@ -81,16 +92,18 @@ fn linearizable_across_client_counts_and_faults() {
     for clients in [1, 5] {
         for fault_mask in 0..8 {
             let mut text = format!("seed {fault_mask}\nraft 5 nodes");
-            for (bit, faults) in [(1, "crash"), (2, "partition one-way"), (4, "lose duplicate reorder")] {
+            for (bit, faults) in
+                [(1, "crash"), (2, "partition one-way"), (4, "lose duplicate reorder")]
+            {
                 if fault_mask & bit != 0 {
-                    let every = "every 300ms..1s, lasting 200ms..1500ms, from 1s, until 8s";
-                    text = format!("{text}\nnemesis {faults}, {every}");
+                    let schedule = "every 300ms..1s, lasting 200ms..1500ms, from 1s, until 8s";
+                    text = format!("{text}\nnemesis {faults}, {schedule}");
                 }
             }
             for snapshots in ["no snapshots", "snapshot every 1kB"] {
                 let text = text.replace("5 nodes", &format!("5 nodes, {snapshots}"));
                 run_and_check(&format!(
-                    "{text}\nnetwork latency 1ms..3ms\ntraffic c: 80/s, {MIX}, {clients} clients\n\
+                    "{text}\nnetwork latency 1ms..3ms\ntraffic c: 80/s, {WORKLOAD_MIX}, {clients} clients\n\
                      end 12s\nexpect linearizable\nexpect agreement\nexpect idle < 1s\n"
                 ));
             }
@@ -99,7 +112,7 @@ fn linearizable_across_client_counts_and_faults() {
     // High contention on seven nodes.
     run_and_check(&format!(
         "seed 9\nnetwork latency 1ms..3ms\nraft 7 nodes, snapshot every 1kB\n\
-         traffic c: 300/s, {MIX}, 15 clients\nnemesis crash partition lose, until 8s\nend 12s\n\
+         traffic c: 300/s, {WORKLOAD_MIX}, 15 clients\nnemesis crash partition lose, until 8s\nend 12s\n\
          expect linearizable\nexpect agreement\n"
     ));
 }
@@ -122,7 +135,7 @@ fn log_and_snapshot_sizes_are_bounded() {
          expect snapshots >= 100\nexpect always log <= 100\n",
     );
     assert!(metric(&session, "committed") > 3_000);
-    let sizes = session
+    let snapshot_bytes = session
         .events(0, session.event_count())
         .into_iter()
         .filter(|event| event.kind == "compacted")
@@ -131,5 +144,8 @@ fn log_and_snapshot_sizes_are_bounded() {
             bytes.parse::<u64>().ok()
         })
         .collect::<Vec<_>>();
-    assert!(sizes.len() >= 100 && sizes.iter().all(|bytes| *bytes <= 600), "{sizes:?}");
+    assert!(
+        snapshot_bytes.len() >= 100 && snapshot_bytes.iter().all(|bytes| *bytes <= 600),
+        "{snapshot_bytes:?}"
+    );
 }

@@ -22,13 +22,19 @@ fn invalid_scenarios_are_diagnosed() {
         ("raft 3 nodes, lease 900ms", "1: unsafe configuration: the lease"),
         ("raft 3 nodes, election 0ms..0ms", "1: invalid Raft configuration: the election"),
         ("raft 3 nodes, heartbeat 1s", "1: invalid Raft configuration: the heartbeat"),
-        ("raft 3 nodes, no check-quorum, reads lease", "1: invalid Raft configuration: a lease requires"),
+        (
+            "raft 3 nodes, no check-quorum, reads lease",
+            "1: invalid Raft configuration: a lease requires",
+        ),
         ("raft 3 nodes\nat 1s members", "2: expected node names"),
         ("raft 3 nodes\nat 1s members n9", "2: unknown name `n9`"),
         ("raft 3 nodes\nat 1s leave n1\nat 2s leave n3 n2", "3: cannot remove the last voter"),
         ("raft 3 nodes\nc1: get x by magic", "2: unknown read mode `magic`"),
         ("raft 3 nodes\nnemesis love", "2: unknown fault `love`"),
-        ("raft 3 nodes\nnemesis crash, from 9s, until 2s", "2: `until` (2s) must be later than `from` (9s)"),
+        (
+            "raft 3 nodes\nnemesis crash, from 9s, until 2s",
+            "2: `until` (2s) must be later than `from` (9s)",
+        ),
     ];
     for (text, expected) in cases {
         let found = first_diagnostic(text);

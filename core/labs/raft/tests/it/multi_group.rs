@@ -65,14 +65,14 @@ impl App for ChecksumApp {
 trait TestApp: App + 'static {
     fn command(number: u32) -> Self::Command;
     /// Nonzero once any command has been applied.
-    fn count(state: &Self::State) -> u64;
+    fn state_size(state: &Self::State) -> u64;
 }
 
 impl TestApp for ChecksumApp {
     fn command(number: u32) -> u32 {
         number
     }
-    fn count(state: &Checksum) -> u64 {
+    fn state_size(state: &Checksum) -> u64 {
         state.count
     }
 }
@@ -81,14 +81,14 @@ impl TestApp for ChecksumApp {
 impl TestApp for Kv {
     fn command(number: u32) -> Rc<Command> {
         let op = Op {
-            verb: OpKind::Append,
+            kind: OpKind::Append,
             key: Key::new(&format!("k{}", number % 7)),
             value: Some(Value::Text(format!("{number};").into())),
             expected: None,
         };
         Rc::new(Command::new(u64::from(number % 3), number / 3, Rc::new([op])))
     }
-    fn count(state: &Rc<KvStore>) -> u64 {
+    fn state_size(state: &Rc<KvStore>) -> u64 {
         state.items().count() as u64
     }
 }
@@ -101,10 +101,10 @@ struct Coverage {
     woken_by_message: u32,
     woken_by_lost_peer: u32,
     woken_by_active_leader: u32,
-    torn: u32,
-    destroyed: u32,
+    torn_writes: u32,
+    replicas_destroyed: u32,
     disks_lost: u32,
-    memberships: u32,
+    membership_changes: u32,
     compactions: u32,
     events: u64,
 }
@@ -126,9 +126,9 @@ impl<A: TestApp> FaultRun<A> {
         let hosts = 3 + 2 * rng.below(2) as u32;
         let groups = 2 + rng.below(12) as u32;
         let links = LinkProfile {
-            loss: 3_000,
-            duplicate: 3_000,
-            reorder: 10_000,
+            loss_ppm: 3_000,
+            duplicate_ppm: 3_000,
+            reorder_ppm: 10_000,
             ..LinkProfile::default()
         };
         let mut world = World::new(seed, links);
@@ -136,7 +136,7 @@ impl<A: TestApp> FaultRun<A> {
         for host in 0..hosts {
             let members = |group: u32| {
                 // With five hosts, groups get different replica sets.
-                Membership::from_voters((0..3).map(|at| NodeId((group + at) % hosts)))
+                Membership::from_voters((0..3).map(|offset| NodeId((group + offset) % hosts)))
             };
             let with_members = |group| (GroupId(group), Rc::new(members(group)));
             let is_local =
@@ -192,10 +192,10 @@ impl<A: TestApp> FaultRun<A> {
         for event in events {
             let (at, seq, node) = (event.at, event.seq, event.node);
             match &event.kind {
-                SimEventKind::Traced(HostEvent::Raft(group, note)) => {
+                SimEventKind::Traced(HostEvent::Raft(group, raft_event)) => {
                     self.coverage.disks_lost +=
-                        u32::from(matches!(note, raft::RaftEvent::DiskLost { .. }));
-                    self.checkers[group.0 as usize].observe(at, seq, node, note);
+                        u32::from(matches!(raft_event, raft::RaftEvent::DiskLost { .. }));
+                    self.checkers[group.0 as usize].observe(at, seq, node, raft_event);
                 }
                 SimEventKind::Traced(HostEvent::Quiesced(..)) => self.coverage.quiesced += 1,
                 SimEventKind::Traced(HostEvent::Woke(_, reason)) => match reason {
@@ -205,17 +205,19 @@ impl<A: TestApp> FaultRun<A> {
                     WakeReason::LeaderNotQuiesced => self.coverage.woken_by_active_leader += 1,
                 },
                 SimEventKind::Traced(HostEvent::Destroyed(group, _)) => {
-                    self.coverage.destroyed += 1;
+                    self.coverage.replicas_destroyed += 1;
                     self.checkers[group.0 as usize].on_wiped(node);
                     self.checkers[group.0 as usize].on_started(node);
                 }
                 SimEventKind::Fault(Fault::Started) => {
-                    self.checkers.iter_mut().for_each(|checkers| checkers.on_started(node));
+                    self.checkers.iter_mut().for_each(|checker| checker.on_started(node));
                 }
                 SimEventKind::Fault(Fault::Wiped) => {
-                    self.checkers.iter_mut().for_each(|checkers| checkers.on_wiped(node));
+                    self.checkers.iter_mut().for_each(|checker| checker.on_wiped(node));
                 }
-                SimEventKind::Fault(Fault::Torn { torn, .. }) => self.coverage.torn += torn,
+                SimEventKind::Fault(Fault::WritesTorn { torn, .. }) => {
+                    self.coverage.torn_writes += torn
+                }
                 _ => {}
             }
         }
@@ -230,7 +232,7 @@ impl<A: TestApp> FaultRun<A> {
     }
 
     fn replica_hosts(&self, group: GroupId) -> Vec<NodeId> {
-        (0..3).map(|at| NodeId((group.0 + at) % self.hosts)).collect()
+        (0..3).map(|offset| NodeId((group.0 + offset) % self.hosts)).collect()
     }
 
     fn leaders(&self, group: GroupId) -> Vec<NodeId> {
@@ -271,8 +273,8 @@ impl<A: TestApp> FaultRun<A> {
                 for group in (0..self.checkers.len() as u32).map(GroupId) {
                     self.propose(group);
                 }
-                let delay = self.rng.below(2_500);
-                self.run(Duration::micros(delay));
+                let delay_micros = self.rng.below(2_500);
+                self.run(Duration::micros(delay_micros));
                 self.with_world(|world, out| world.crash(host, out));
             }
             8..11 => {
@@ -310,7 +312,7 @@ impl<A: TestApp> FaultRun<A> {
                     self.send_request(
                         leader,
                         group,
-                        RaftRequest::Members(voters.clone(), Vec::new()),
+                        RaftRequest::Members { voters: voters.clone(), learners: Vec::new() },
                     );
                 }
             }
@@ -318,8 +320,8 @@ impl<A: TestApp> FaultRun<A> {
             _ if !self.has_lost_data && self.rng.below(2) == 0 => self.lose_data(host, group),
             _ => {}
         }
-        let pause = self.rng.below(200);
-        self.run(Duration::millis(pause));
+        let idle_ms = self.rng.below(200);
+        self.run(Duration::millis(idle_ms));
     }
 
     /// Wipes a host's disk or destroys one of its replicas.
@@ -334,8 +336,8 @@ impl<A: TestApp> FaultRun<A> {
             self.with_world(|world, out| world.start(host, out));
         } else {
             self.with_world(|world, out| world.request(host, Request::Destroy(group), out));
-            let downtime = self.rng.below(3_000);
-            self.run(Duration::millis(downtime));
+            let downtime_ms = self.rng.below(3_000);
+            self.run(Duration::millis(downtime_ms));
             let voters = self.replica_hosts(group);
             if voters.contains(&host) {
                 self.with_world(|world, out| {
@@ -361,7 +363,11 @@ impl<A: TestApp> FaultRun<A> {
         for group in (0..self.checkers.len() as u32).map(GroupId) {
             let voters = self.replica_hosts(group);
             for leader in self.leaders(group) {
-                self.send_request(leader, group, RaftRequest::Members(voters.clone(), Vec::new()));
+                self.send_request(
+                    leader,
+                    group,
+                    RaftRequest::Members { voters: voters.clone(), learners: Vec::new() },
+                );
             }
         }
     }
@@ -379,7 +385,8 @@ impl<A: TestApp> FaultRun<A> {
         for group in &groups {
             let leaders = self.leaders(*group);
             if leaders.len() != 1 {
-                failures.push(format!("{group:?} should have exactly one leader, found {leaders:?}"));
+                failures
+                    .push(format!("{group:?} should have exactly one leader, found {leaders:?}"));
             }
             self.propose(*group);
         }
@@ -392,41 +399,41 @@ impl<A: TestApp> FaultRun<A> {
                 let states: Vec<_> = members.iter().map(|it| it.state()).collect();
                 failures.push(format!("{group:?} has missing or divergent replicas: {states:?}"));
             }
-            let count = members.first().map_or(0, |it| A::count(it.state()));
+            let count = members.first().map_or(0, |it| A::state_size(it.state()));
             if count == 0 {
                 failures.push(format!("{group:?} applied no commands"));
             }
             if !members.iter().all(|it| it.is_quiesced()) {
-                let describe = |it: &&GroupReplica<A>| {
-                    let node = it.node();
+                let describe = |replica: &&GroupReplica<A>| {
+                    let node = replica.node();
                     let members = node.members();
                     let last = node.log().last();
                     let matched: Vec<_> = node
                         .progress()
                         .iter()
-                        .map(|(id, it)| (*id, it.matched, it.round))
+                        .map(|(id, progress)| (*id, progress.matched, progress.round))
                         .collect();
                     format!(
                         "{:?} {:?} {last} commit {:?} quiesced {} {members:?} {matched:?}",
                         node.role(),
                         node.term(),
                         node.commit(),
-                        it.is_quiesced()
+                        replica.is_quiesced()
                     )
                 };
                 let details: Vec<_> = members.iter().map(describe).collect();
                 failures.push(format!("{group:?} did not quiesce: {details:#?}"));
             }
         }
-        for (group, checkers) in self.checkers.iter().enumerate() {
-            for violation in checkers.violations().iter().take(3) {
+        for (group, checker) in self.checkers.iter().enumerate() {
+            for violation in checker.violations().iter().take(3) {
                 failures.push(format!(
                     "group {group}: {:?} at {}: {}",
                     violation.invariant, violation.seq, violation.message
                 ));
             }
-            let counts = checkers.coverage();
-            self.coverage.memberships += counts.memberships;
+            let counts = checker.coverage();
+            self.coverage.membership_changes += counts.memberships;
             self.coverage.compactions += counts.compactions;
         }
         (self.coverage, failures)
@@ -442,16 +449,16 @@ fn groups_stay_safe_under_faults_and_quiesce() {
             0 => FaultRun::<ChecksumApp>::new(seed).run_and_check(),
             _ => FaultRun::<Kv>::new(seed).run_and_check(),
         };
-        let add = |sum: &mut u32, more: u32| *sum += more;
+        let add = |sum: &mut u32, count: u32| *sum += count;
         add(&mut total.quiesced, coverage.quiesced);
         add(&mut total.woken_by_request, coverage.woken_by_request);
         add(&mut total.woken_by_message, coverage.woken_by_message);
         add(&mut total.woken_by_lost_peer, coverage.woken_by_lost_peer);
         add(&mut total.woken_by_active_leader, coverage.woken_by_active_leader);
-        add(&mut total.torn, coverage.torn);
-        add(&mut total.destroyed, coverage.destroyed);
+        add(&mut total.torn_writes, coverage.torn_writes);
+        add(&mut total.replicas_destroyed, coverage.replicas_destroyed);
         add(&mut total.disks_lost, coverage.disks_lost);
-        add(&mut total.memberships, coverage.memberships);
+        add(&mut total.membership_changes, coverage.membership_changes);
         add(&mut total.compactions, coverage.compactions);
         total.events += coverage.events;
         if !failures.is_empty() {
@@ -471,10 +478,10 @@ fn groups_stay_safe_under_faults_and_quiesce() {
         ("a message woke a group", total.woken_by_message),
         ("a lost peer woke a group", total.woken_by_lost_peer),
         ("an active leader woke a quiesced follower", total.woken_by_active_leader),
-        ("a batched disk write was torn", total.torn),
-        ("a replica was destroyed", total.destroyed),
+        ("a batched disk write was torn", total.torn_writes),
+        ("a replica was destroyed", total.replicas_destroyed),
         ("a disk was lost", total.disks_lost),
-        ("a membership changed", total.memberships),
+        ("a membership changed", total.membership_changes),
         ("a log was compacted", total.compactions),
     ];
     for (label, count) in counts {

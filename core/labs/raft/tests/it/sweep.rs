@@ -28,15 +28,16 @@ const CLUSTERS: [&str; 4] = [
 ];
 
 /// Mostly random mixes; every fifth seed combines membership changes with leader changes.
-const FAULT_MIXES: [&str; 5] = ["members join partition transfer crash", "mix", "mix", "mix", "mix"];
+const FAULT_MIXES: [&str; 5] =
+    ["members join partition transfer crash", "mix", "mix", "mix", "mix"];
 
 fn scenario(seed: u64) -> String {
     let cluster = CLUSTERS[(seed % CLUSTERS.len() as u64) as usize];
     let mix = FAULT_MIXES[(seed % FAULT_MIXES.len() as u64) as usize];
     // The nemesis's last membership command can be lost while there is no leader, so request the
     // initial members again after the faults end.
-    let count: usize = if cluster.starts_with("raft 3") { 3 } else { 5 };
-    let names: Vec<String> = (1..=count).map(|number| format!("n{number}")).collect();
+    let node_count: usize = if cluster.starts_with("raft 3") { 3 } else { 5 };
+    let names: Vec<String> = (1..=node_count).map(|number| format!("n{number}")).collect();
     let body = TEMPLATE.replace("MIX", mix);
     format!("seed {seed}\n{cluster}\n{body}at 22000ms members {}\n", names.join(" "))
 }
@@ -44,17 +45,24 @@ fn scenario(seed: u64) -> String {
 #[test]
 fn invariants_hold_under_random_faults() {
     let seeds = scale::seeds(12, 1..=400);
-    let [elections, truncated, installed, repeated, operations] = sweep(&seeds, |seed| {
-        let session = run_headless(LABS, &scenario(seed));
-        assert_eq!(session.diagnostics(), []);
-        let failed = session.verdicts().into_iter().filter(|it| it.holds != Some(true));
-        let failed = failed.map(|it| format!("{}: {}", it.text, it.reason));
-        let names = ["elections", "truncated", "installed", "deduplicated", "operations"];
-        (counters(&session, names), failed.chain(find_unrequested_change(&session)).collect())
-    });
+    let [elections, truncations, snapshots_installed, duplicate_commands, operations] =
+        sweep(&seeds, |seed| {
+            let session = run_headless(LABS, &scenario(seed));
+            assert_eq!(session.diagnostics(), []);
+            let failed =
+                session.verdicts().into_iter().filter(|verdict| verdict.holds != Some(true));
+            let failed = failed.map(|verdict| format!("{}: {}", verdict.text, verdict.reason));
+            let names = ["elections", "truncated", "installed", "deduplicated", "operations"];
+            (counters(&session, names), failed.chain(find_unrequested_change(&session)).collect())
+        });
     if !scale::is_replay() {
         let runs = seeds.len() as u64;
-        assert!(elections > runs && truncated > 0 && installed > 0 && repeated > 0);
+        assert!(
+            elections > runs
+                && truncations > 0
+                && snapshots_installed > 0
+                && duplicate_commands > 0
+        );
         assert!(operations > runs * 500);
     }
 }

@@ -13,7 +13,7 @@ fn run_to_end(text: &str) -> Session {
     session
 }
 
-const CRASH: &str = "\
+const CRASH_SCENARIO: &str = "\
 seed 7
 end 4s
 raft 5 nodes
@@ -26,11 +26,18 @@ when leader caption \"a leader is elected\"
 
 #[test]
 fn entry_history_covers_proposal_to_apply() {
-    let mut session = run_to_end(CRASH);
+    let mut session = run_to_end(CRASH_SCENARIO);
     session.seek(Time(1_900_000));
-    let all = replicas(&session);
-    let leader = all.iter().find(|replica| replica.is_leader()).expect("a leader should be elected");
-    let entry = leader.entries.iter().find(|entry| entry.text == "put x 1").expect("the write should be in the log");
+    let replica_views = replicas(&session);
+    let leader = replica_views
+        .iter()
+        .find(|replica| replica.is_leader())
+        .expect("a leader should be elected");
+    let entry = leader
+        .entries
+        .iter()
+        .find(|entry| entry.text == "put x 1")
+        .expect("the write should be in the log");
     let steps =
         session.explain(|history| entry_history::explain(history, 0, entry.index, entry.term));
     let position = |prefix: &str| steps.iter().position(|step| step.text.starts_with(prefix));
@@ -38,7 +45,9 @@ fn entry_history_covers_proposal_to_apply() {
     let committed = position("commits the entry").expect("missing commit step");
     assert_eq!(proposed, 0);
     assert_eq!(steps[proposed].node, leader.id);
-    let acks = steps[..committed].iter().filter(|step| step.text.starts_with("receives an acknowledgement"));
+    let acks = steps[..committed]
+        .iter()
+        .filter(|step| step.text.starts_with("receives an acknowledgement"));
     // Two acknowledgements plus the leader are exactly a majority of five.
     assert_eq!(acks.count(), 2);
     let applied = steps.iter().filter(|step| step.text == "applies the entry").count();
@@ -57,16 +66,16 @@ fn stale_read_explanation_names_missed_write() {
                 every 20ms from 2s until 2300ms c3: get x by local\n\
                 every 20ms from 2s until 2300ms c4: get x by local\n";
     let session = run_to_end(text);
-    let answers = session.events(0, session.event_count());
-    let answers = answers.iter().filter(|event| event.kind == "completed");
+    let replies = session.events(0, session.event_count());
+    let replies = replies.iter().filter(|event| event.kind == "completed");
     let (mut stale, mut fresh) = (0, 0);
-    for answer in answers {
-        let steps = session.explain_event(answer.seq);
-        match answer.text.as_str() {
-            "x = 1" if answer.at > Time(2_000_000) => {
+    for reply in replies {
+        let steps = session.explain_event(reply.seq);
+        match reply.text.as_str() {
+            "x = 1" if reply.at > Time(2_000_000) => {
                 stale += 1;
                 assert!(steps.iter().any(|step| step.text.contains("acknowledgement of x = 2")));
-                assert!(steps.last().is_some_and(|step| step.at >= answer.at));
+                assert!(steps.last().is_some_and(|step| step.at >= reply.at));
             }
             _ => {
                 fresh += 1;
@@ -78,8 +87,8 @@ fn stale_read_explanation_names_missed_write() {
 }
 
 #[test]
-fn terms_are_ordered_and_end_with_leader() {
-    let mut session = run_to_end(CRASH);
+fn leader_terms_are_ordered_and_end_when_leader_crashes() {
+    let mut session = run_to_end(CRASH_SCENARIO);
     let terms = session.lanes().terms;
     assert!(!terms.is_empty());
     for pair in terms.windows(2) {
@@ -103,13 +112,26 @@ fn timeline_marks_leadership_changes() {
         "seed 4\nend 3s\nraft 3 nodes\nat 1s transfer leader to n3\nat 2s partition n3 | n1 n2\n",
     );
     let lanes = session.lanes();
-    let notes: Vec<&str> = lanes.notes.iter().map(|mark| mark.text.as_str()).collect();
-    assert!(notes.iter().all(|text| text.starts_with('n')), "{notes:?}");
-    assert!(notes.iter().any(|text| text.contains(" becomes leader in term 1")), "{notes:?}");
-    assert!(notes.iter().any(|text| text.ends_with("transfers leadership to n3")), "{notes:?}");
-    assert!(notes.iter().any(|text| text.starts_with("n3 steps down: becomes follower")), "{notes:?}");
+    let marker_texts: Vec<&str> =
+        lanes.protocol_events.iter().map(|marker| marker.text.as_str()).collect();
+    assert!(marker_texts.iter().all(|text| text.starts_with('n')), "{marker_texts:?}");
+    assert!(
+        marker_texts.iter().any(|text| text.contains(" becomes leader in term 1")),
+        "{marker_texts:?}"
+    );
+    assert!(
+        marker_texts.iter().any(|text| text.ends_with("transfers leadership to n3")),
+        "{marker_texts:?}"
+    );
+    assert!(
+        marker_texts.iter().any(|text| text.starts_with("n3 steps down: becomes follower")),
+        "{marker_texts:?}"
+    );
     // Starting as a follower gets no marker.
-    assert!(!notes.iter().any(|text| text.contains("becomes follower in term 0")), "{notes:?}");
+    assert!(
+        !marker_texts.iter().any(|text| text.contains("becomes follower in term 0")),
+        "{marker_texts:?}"
+    );
 }
 
 #[test]
@@ -120,9 +142,12 @@ fn client_history_stops_at_cursor() {
     let client = clients(&session)[0].id;
     assert_eq!(session.client_log(client, 9).len(), 2, "expected one request and its reply");
     session.seek(Time(3_000_000));
-    let all = session.client_log(client, 9).into_iter().map(|event| event.text);
-    let all: Vec<String> = all.collect();
-    assert!(all.len() == 4 && all[0] == "x = 1" && all[3].contains("put x"), "{all:?}");
+    let log_lines = session.client_log(client, 9).into_iter().map(|event| event.text);
+    let log_lines: Vec<String> = log_lines.collect();
+    assert!(
+        log_lines.len() == 4 && log_lines[0] == "x = 1" && log_lines[3].contains("put x"),
+        "{log_lines:?}"
+    );
 }
 
 #[test]
@@ -137,8 +162,8 @@ fn series_extend_through_idle_time() {
 }
 
 #[test]
-fn take_over_removes_future_statements() {
-    let mut session = run_to_end(CRASH);
+fn discarding_future_statements_keeps_past_ones_and_is_undoable() {
+    let mut session = run_to_end(CRASH_SCENARIO);
     session.seek(Time(2_000_000));
     let before = String::from(session.text());
     session.discard_future_statements();
@@ -166,7 +191,7 @@ fn raft_keywords_are_completed() {
 
 #[test]
 fn series_match_final_metrics() {
-    let session = run_to_end(CRASH);
+    let session = run_to_end(CRASH_SCENARIO);
     let series_values =
         |name: &str| session.series(name).map(|series| series.values).unwrap_or_default();
     let committed = series_values("committed");
@@ -201,8 +226,8 @@ fn wiped_replica_is_excluded_until_readmitted() {
     let text = "seed 2\nend 6s\nnetwork latency 1ms\nraft 3 nodes\nat 100ms campaign n1\n\
                 at 1s c1: put x 1\nat 2s wipe n3\nat 3s restart n3\n";
     let mut session = run_to_end(text);
-    let excluded_count = |session: &mut Session, at: u64| {
-        session.seek(Time(at));
+    let excluded_count = |session: &mut Session, at_micros: u64| {
+        session.seek(Time(at_micros));
         replicas(session).iter().filter(|replica| replica.awaits_readmission).count()
     };
     assert_eq!(excluded_count(&mut session, 1_900_000), 0);

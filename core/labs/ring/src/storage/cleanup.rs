@@ -33,7 +33,7 @@ type KeyVersions = Vec<(Key, Version)>;
 struct Offer {
     keys: Rc<KeyVersions>,
     /// Owners that have not yet confirmed every key.
-    waiting: Vec<NodeId>,
+    unconfirmed_owners: Vec<NodeId>,
     sent_at: Time,
     timeout: Duration,
 }
@@ -63,10 +63,10 @@ impl Storage {
     /// epoch.
     pub(super) fn start_cleanup(&mut self, ctx: &mut ProcessContext<'_>) {
         self.cleanup.clear();
-        if !matches!(self.plan.phase, MigrationPhase::Idle | MigrationPhase::Settled) {
+        if !matches!(self.cluster_map.phase, MigrationPhase::Idle | MigrationPhase::Settled) {
             return;
         }
-        let (me, map) = (ctx.id, &self.plan.map);
+        let (me, map) = (ctx.id, &self.cluster_map.ownership);
         // Other owners may lack what this node wrote while it was suspected or they were declared
         // lost.
         let since = self.reconcile_from.filter(|_| self.serves(me)).map(Version::at);
@@ -96,7 +96,7 @@ impl Storage {
     }
 
     fn send_offers(&mut self, ctx: &mut ProcessContext<'_>) {
-        let epoch = self.plan.epoch;
+        let epoch = self.cluster_map.epoch;
         while self.cleanup.in_flight.len() < MAX_IN_FLIGHT_OFFERS {
             let Some((owners, keys)) = self.cleanup.queue.pop_front() else {
                 let complete = self.cleanup.is_empty() && !self.cleanup.incomplete;
@@ -105,26 +105,31 @@ impl Storage {
                 }
                 return;
             };
-            self.token = self.token.wrapping_add(1);
-            let (number, keys) = (self.token, Rc::new(keys));
+            self.last_request_id = self.last_request_id.wrapping_add(1);
+            let (request_id, keys) = (self.last_request_id, Rc::new(keys));
             for &owner in &owners {
-                ctx.send(owner, Message::Offer { number, epoch, keys: keys.clone() });
+                ctx.send(owner, Message::Offer { request_id, epoch, keys: keys.clone() });
             }
-            let offer = Offer { keys, waiting: owners, sent_at: ctx.now, timeout: BATCH_TIMEOUT };
-            self.cleanup.in_flight.insert(number, offer);
+            let offer = Offer {
+                keys,
+                unconfirmed_owners: owners,
+                sent_at: ctx.now,
+                timeout: BATCH_TIMEOUT,
+            };
+            self.cleanup.in_flight.insert(request_id, offer);
             ctx.set_timer(Timer::Retransmit, RETRANSMIT_INTERVAL);
         }
     }
 
     pub(super) fn retransmit_offers(&mut self, ctx: &mut ProcessContext<'_>) {
-        let epoch = self.plan.epoch;
-        for (number, offer) in self.cleanup.in_flight.iter_mut() {
+        let epoch = self.cluster_map.epoch;
+        for (request_id, offer) in self.cleanup.in_flight.iter_mut() {
             if ctx.now.since(offer.sent_at) >= offer.timeout {
                 offer.sent_at = ctx.now;
                 offer.timeout = (offer.timeout + offer.timeout).min(MAX_OFFER_TIMEOUT);
-                for &owner in &offer.waiting {
-                    let (number, keys) = (*number, offer.keys.clone());
-                    ctx.send(owner, Message::Offer { number, epoch, keys });
+                for &owner in &offer.unconfirmed_owners {
+                    let (request_id, keys) = (*request_id, offer.keys.clone());
+                    ctx.send(owner, Message::Offer { request_id, epoch, keys });
                 }
             }
         }
@@ -134,48 +139,54 @@ impl Storage {
     pub(super) fn on_offer(
         &mut self,
         from: NodeId,
-        number: u32,
+        request_id: u32,
         epoch: u32,
         keys: &[(Key, Version)],
         ctx: &mut ProcessContext<'_>,
     ) {
-        if epoch < self.plan.epoch {
-            ctx.send(from, Message::Rejected { op: number, plan: self.plan.clone() });
+        if epoch < self.cluster_map.epoch {
+            ctx.send(
+                from,
+                Message::Rejected { op: request_id, cluster_map: self.cluster_map.clone() },
+            );
             return;
         }
-        if epoch > self.plan.epoch {
+        if epoch > self.cluster_map.epoch {
             // The sender's map has not arrived yet; it will retry.
             return;
         }
         let ignore_versions = self.config.bugs.contains(&Bug::NoForward);
-        let lacks = |key: &Key, version: Version| {
+        let is_missing = |key: &Key, version: Version| {
             let existing = self.items.get(key);
             existing.is_none_or(|existing| existing.version < version && !ignore_versions)
         };
-        let missing: Rc<[u32]> =
-            (0..).zip(keys).filter(|(_, (k, v))| lacks(k, *v)).map(|(index, _)| index).collect();
+        let missing: Rc<[u32]> = (0..)
+            .zip(keys)
+            .filter(|(_, (key, version))| is_missing(key, *version))
+            .map(|(index, _)| index)
+            .collect();
         if keys.iter().any(|(key, _)| self.unsynced.contains(key.position())) {
             ctx.fence();
         }
-        ctx.send(from, Message::OfferReply { number, missing });
+        ctx.send(from, Message::OfferReply { request_id, missing });
     }
 
     /// Sends the missing items, or records the owner's confirmation.
     pub(super) fn on_offer_reply(
         &mut self,
         from: NodeId,
-        number: u32,
+        request_id: u32,
         missing: &[u32],
         ctx: &mut ProcessContext<'_>,
     ) {
-        let Some(offer) = self.cleanup.in_flight.get_mut(&number) else { return };
-        if !offer.waiting.contains(&from) {
+        let Some(offer) = self.cleanup.in_flight.get_mut(&request_id) else { return };
+        if !offer.unconfirmed_owners.contains(&from) {
             return;
         }
         if missing.is_empty() {
-            offer.waiting.retain(|owner| *owner != from);
-            if offer.waiting.is_empty() {
-                self.complete_offer(number, ctx);
+            offer.unconfirmed_owners.retain(|owner| *owner != from);
+            if offer.unconfirmed_owners.is_empty() {
+                self.complete_offer(request_id, ctx);
             }
             return;
         }
@@ -190,34 +201,34 @@ impl Storage {
         }
         if items.is_empty() {
             // The keys are already gone locally.
-            self.cleanup.in_flight.remove(&number);
+            self.cleanup.in_flight.remove(&request_id);
             return;
         }
-        let (epoch, batch) = (self.plan.epoch, Rc::new(Batch::new(ctx.id, items)));
-        ctx.send(from, Message::Batch { number, epoch, batch });
+        let (epoch, batch) = (self.cluster_map.epoch, Rc::new(Batch::new(ctx.id, items)));
+        ctx.send(from, Message::Batch { request_id, epoch, batch });
     }
 
     /// Repeats the offer once the owner has stored the missing items.
     pub(super) fn on_offer_batch_ack(
         &mut self,
         from: NodeId,
-        number: u32,
+        request_id: u32,
         ctx: &mut ProcessContext<'_>,
     ) {
-        let epoch = self.plan.epoch;
-        if let Some(offer) = self.cleanup.in_flight.get(&number)
-            && offer.waiting.contains(&from)
+        let epoch = self.cluster_map.epoch;
+        if let Some(offer) = self.cleanup.in_flight.get(&request_id)
+            && offer.unconfirmed_owners.contains(&from)
         {
-            ctx.send(from, Message::Offer { number, epoch, keys: offer.keys.clone() });
+            ctx.send(from, Message::Offer { request_id, epoch, keys: offer.keys.clone() });
         }
     }
 
     /// Drops the confirmed keys, unless this node owns them or has since stored a newer version.
-    fn complete_offer(&mut self, number: u32, ctx: &mut ProcessContext<'_>) {
-        let Some(offer) = self.cleanup.in_flight.remove(&number) else { return };
+    fn complete_offer(&mut self, request_id: u32, ctx: &mut ProcessContext<'_>) {
+        let Some(offer) = self.cleanup.in_flight.remove(&request_id) else { return };
         let can_drop = |(key, version): &&(Key, Version)| {
             let existing = self.items.get(key);
-            let not_owner = !self.plan.map.owners(key).contains(ctx.id);
+            let not_owner = !self.cluster_map.ownership.owners(key).contains(ctx.id);
             not_owner && existing.is_some_and(|existing| existing.version <= *version)
         };
         let dropped: Vec<Key> =

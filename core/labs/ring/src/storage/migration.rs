@@ -28,11 +28,11 @@ impl Storage {
     /// streaming, the next owners. The latter thus have every acknowledged write at cutover, even
     /// if nodes crash meanwhile.
     pub(super) fn write_set(&self, key: &Key) -> Owners {
-        let mut owners = self.plan.map.serving_owners(key);
-        if self.plan.phase == MigrationPhase::Streaming
+        let mut owners = self.cluster_map.ownership.serving_owners(key);
+        if self.cluster_map.phase == MigrationPhase::Streaming
             && !self.config.bugs.contains(&Bug::NoForward)
         {
-            for &node in self.plan.stream_targets(key).as_slice() {
+            for &node in self.cluster_map.stream_targets(key).as_slice() {
                 owners.add(node);
             }
         }
@@ -41,45 +41,47 @@ impl Storage {
 
     /// Replicates or rejects each pending write under the new map.
     pub(super) fn restart_pending_writes(&mut self, me: NodeId, ctx: &mut ProcessContext<'_>) {
-        let tokens: Vec<u32> = self.pending.keys().copied().collect();
-        let version_floor = Version::at(self.plan.version_floor);
-        let (mut renewed, mut local_tokens) = (Vec::new(), Vec::new());
-        for token in tokens {
-            let Some(mut write) = self.pending.remove(&token) else { continue };
-            if !self.serves(me) || !self.plan.map.serving_owners(&write.item.key).contains(me) {
-                let plan = self.plan.clone();
-                ctx.send(write.client, Message::Rejected { op: write.op, plan });
+        let request_ids: Vec<u32> = self.pending.keys().copied().collect();
+        let version_floor = Version::at(self.cluster_map.version_floor);
+        let (mut reversioned, mut local_request_ids) = (Vec::new(), Vec::new());
+        for request_id in request_ids {
+            let Some(mut write) = self.pending.remove(&request_id) else { continue };
+            if !self.serves(me)
+                || !self.cluster_map.ownership.serving_owners(&write.item.key).contains(me)
+            {
+                let cluster_map = self.cluster_map.clone();
+                ctx.send(write.client, Message::Rejected { op: write.op, cluster_map });
                 continue;
             }
-            let mut token = token;
-            let mut awaits_local_write = write.waiting.contains(&me);
+            let mut request_id = request_id;
+            let mut awaits_local_write = write.awaiting_acks.contains(&me);
             if write.item.version < version_floor {
                 // Catch-up of a newly suspected member would skip a version below the floor, so
                 // assign a new one.
                 write.item = self.assign_version(me, &write.item, ctx.wall);
                 self.put_if_newer(&write.item);
-                renewed.push((*write.item).clone());
-                self.token = self.token.wrapping_add(1);
-                (token, awaits_local_write) = (self.token, true);
-                local_tokens.push(token);
+                reversioned.push((*write.item).clone());
+                self.last_request_id = self.last_request_id.wrapping_add(1);
+                (request_id, awaits_local_write) = (self.last_request_id, true);
+                local_request_ids.push(request_id);
             }
-            write.waiting = self.write_set(&write.item.key).as_slice().to_vec();
-            write.waiting.retain(|node| *node != me || awaits_local_write);
-            for &node in write.waiting.iter().filter(|node| **node != me) {
-                let (epoch, item) = (self.plan.epoch, write.item.clone());
-                ctx.send(node, Message::Replicate { token, epoch, item });
+            write.awaiting_acks = self.write_set(&write.item.key).as_slice().to_vec();
+            write.awaiting_acks.retain(|node| *node != me || awaits_local_write);
+            for &node in write.awaiting_acks.iter().filter(|node| **node != me) {
+                let (epoch, item) = (self.cluster_map.epoch, write.item.clone());
+                ctx.send(node, Message::Replicate { request_id, epoch, item });
             }
-            self.pending.insert(token, write);
-            self.reply_if_replicated(token, ctx);
+            self.pending.insert(request_id, write);
+            self.reply_if_replicated(request_id, ctx);
         }
-        if !renewed.is_empty() {
-            let stored: Vec<Rc<Item>> = renewed.iter().cloned().map(Rc::new).collect();
-            self.persist(Write::Batch(Rc::new(Batch::new(me, renewed))), ctx);
+        if !reversioned.is_empty() {
+            let stored: Vec<Rc<Item>> = reversioned.iter().cloned().map(Rc::new).collect();
+            self.persist(Write::Batch(Rc::new(Batch::new(me, reversioned))), ctx);
             for item in stored {
                 ctx.trace(RingEvent::Stored(item));
             }
-            for token in local_tokens {
-                ctx.send(me, Message::ReplicateAck { token });
+            for request_id in local_request_ids {
+                ctx.send(me, Message::ReplicateAck { request_id });
             }
         }
     }
@@ -91,25 +93,31 @@ impl Storage {
         if !self.is_listed(me) {
             return;
         }
-        let plan = self.plan.clone();
-        let next = plan.next.as_ref().unwrap_or(&plan.map);
-        let joins = matches!(plan.task, Some(TopologyTask::Join(node, _)) if node == me);
+        let cluster_map = self.cluster_map.clone();
+        let next = cluster_map.next_ownership.as_ref().unwrap_or(&cluster_map.ownership);
+        let is_joining =
+            matches!(cluster_map.task, Some(TopologyTask::Join { node, .. }) if node == me);
         // Lower bound on the versions that a suspected member can have missed.
         let min_version = |node: NodeId| {
-            let behind = plan.map.member(node).filter(|m| m.status == RingMemberStatus::CatchingUp);
-            behind.map_or(Version(0), |m| Version::at((Time(m.synced_until) - CATCH_UP_MARGIN).0))
+            let lagging = cluster_map
+                .ownership
+                .member(node)
+                .filter(|member| member.status == RingMemberStatus::CatchingUp);
+            lagging.map_or(Version(0), |member| {
+                Version::at((Time(member.synced_until) - CATCH_UP_MARGIN).0)
+            })
         };
         let mut by_target: BTreeMap<NodeId, Vec<Item>> = BTreeMap::new();
         for item in self.items.iter() {
             let key = &item.key;
-            if joins && plan.map.member(me).is_none() {
+            if is_joining && cluster_map.ownership.member(me).is_none() {
                 for &node in next.serving_owners(key).as_slice() {
                     if node != me {
                         by_target.entry(node).or_default().push(item.clone());
                     }
                 }
-            } else if plan.map.stream_sources(key).contains(me) {
-                for &node in plan.stream_targets(key).as_slice() {
+            } else if cluster_map.ownership.stream_sources(key).contains(me) {
+                for &node in cluster_map.stream_targets(key).as_slice() {
                     if node != me && item.version >= min_version(node) {
                         by_target.entry(node).or_default().push(item.clone());
                     }
@@ -124,7 +132,7 @@ impl Storage {
     }
 
     pub(super) fn fill_window(&mut self, me: NodeId, to: NodeId, ctx: &mut ProcessContext<'_>) {
-        let epoch = self.plan.epoch;
+        let epoch = self.cluster_map.epoch;
         let drop_early = self.config.bugs.contains(&Bug::DropEarly);
         let Some(stream) = self.streams.get_mut(&to) else { return };
         let mut dropped = Vec::new();
@@ -140,12 +148,12 @@ impl Storage {
                 dropped.extend(items.iter().map(|item| item.key.clone()));
             }
             let batch = Rc::new(Batch::new(me, items));
-            self.token = self.token.wrapping_add(1);
-            let number = self.token;
+            self.last_request_id = self.last_request_id.wrapping_add(1);
+            let request_id = self.last_request_id;
             let in_flight =
                 InFlightBatch { batch: batch.clone(), sent_at: ctx.now, timeout: BATCH_TIMEOUT };
-            stream.in_flight.insert(number, in_flight);
-            ctx.send(to, Message::Batch { number, epoch, batch });
+            stream.in_flight.insert(request_id, in_flight);
+            ctx.send(to, Message::Batch { request_id, epoch, batch });
             // Any batch may be lost, so keep the retransmission timer set.
             ctx.set_timer(Timer::Retransmit, RETRANSMIT_INTERVAL);
         }
@@ -157,12 +165,12 @@ impl Storage {
     /// Reports a completed phase once. A node that restarted since the map was published must not
     /// report `Streamed`: the data may have been on another disk.
     pub(super) fn report_phase_done(&mut self, me: NodeId, ctx: &mut ProcessContext<'_>) {
-        if self.reported_epoch == self.plan.epoch {
+        if self.reported_epoch == self.cluster_map.epoch {
             return;
         }
-        let epoch = self.plan.epoch;
+        let epoch = self.cluster_map.epoch;
         let complete = self.streams.values().all(Stream::is_complete);
-        let message = match self.plan.phase {
+        let message = match self.cluster_map.phase {
             MigrationPhase::Streaming if complete && self.is_listed(me) => {
                 Message::Streamed { epoch }
             }
@@ -180,7 +188,7 @@ impl Storage {
         epoch: u32,
         ctx: &mut ProcessContext<'_>,
     ) {
-        if epoch == self.plan.epoch && self.reported_epoch == epoch {
+        if epoch == self.cluster_map.epoch && self.reported_epoch == epoch {
             self.reported_epoch = 0;
             self.report_phase_done(me, ctx);
         }

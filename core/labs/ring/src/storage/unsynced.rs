@@ -12,7 +12,7 @@ use alloc::collections::{BTreeMap, VecDeque};
 pub(super) struct UnsyncedWrites {
     last_seq: u32,
     /// Sequence number of the latest pending write to each ring position.
-    last: BTreeMap<u64, u32>,
+    latest_by_position: BTreeMap<u64, u32>,
     /// Sequence numbers and positions, in completion order.
     queue: VecDeque<(u32, u64)>,
 }
@@ -24,21 +24,21 @@ impl UnsyncedWrites {
                 return;
             }
             self.queue.pop_front();
-            if self.last.get(&position) == Some(&seq) {
-                self.last.remove(&position);
+            if self.latest_by_position.get(&position) == Some(&seq) {
+                self.latest_by_position.remove(&position);
             }
         }
     }
 
     pub(super) fn contains(&self, position: u64) -> bool {
-        self.last.contains_key(&position)
+        self.latest_by_position.contains_key(&position)
     }
 
     fn record(&mut self, write: &Write) {
         self.last_seq += 1;
         let seq = self.last_seq;
         let mut track = |position| {
-            self.last.insert(position, seq);
+            self.latest_by_position.insert(position, seq);
             self.queue.push_back((seq, position));
         };
         match write {

@@ -33,42 +33,42 @@ const STRATEGIES: [&str; 12] = [
 struct CrashSchedule {
     seed: u64,
     nodes: u64,
-    copies: u64,
+    replicas: u64,
     wipes: bool,
 }
 
 impl CrashSchedule {
     fn from_seed(seed: u64) -> Self {
         let mut rng = Rng::derive(seed, 1);
-        let copies = rng.between(2, 4);
-        Self { seed, nodes: copies + rng.between(1, 4), copies, wipes: seed.is_multiple_of(3) }
+        let replicas = rng.between(2, 4);
+        Self { seed, nodes: replicas + rng.between(1, 4), replicas, wipes: seed.is_multiple_of(3) }
     }
 
-    /// Random crashes and restarts, with fewer than `copies` nodes down at once.
+    /// Random crashes and restarts, with fewer than `replicas` nodes down at once.
     fn scenario(self) -> String {
-        let Self { seed, nodes, copies, wipes } = self;
+        let Self { seed, nodes, replicas, wipes } = self;
         let mut rng = Rng::derive(seed, 2);
         let strategy = STRATEGIES[(seed % STRATEGIES.len() as u64) as usize];
         let mut scenario = format!(
             "title Random crashes\nseed {seed}\nend 16s\n\
-             {strategy} {nodes} nodes, {copies} replicas\n\
+             {strategy} {nodes} nodes, {replicas} replicas\n\
              load 300 keys \"k{{n}}\"\n\
              traffic c: 60/s, 70% get 30% put\n"
         );
-        let (mut down, mut wiped, mut at) = (Vec::new(), 0, 500);
-        while at < 12_000 {
+        let (mut down, mut wiped, mut time_ms) = (Vec::new(), 0, 500);
+        while time_ms < 12_000 {
             let node = rng.between(1, nodes);
             if down.contains(&node) {
                 down.retain(|it| *it != node);
-                let _ = writeln!(scenario, "at {at}ms restart n{node}");
-            } else if (down.len() as u64) + wiped + 1 < copies {
+                let _ = writeln!(scenario, "at {time_ms}ms restart n{node}");
+            } else if (down.len() as u64) + wiped + 1 < replicas {
                 // A wiped disk counts as a missing replica for the whole run, even once repaired.
                 let verb = if wipes && wiped == 0 { "wipe" } else { "crash" };
                 wiped += u64::from(verb == "wipe");
                 down.push(node);
-                let _ = writeln!(scenario, "at {at}ms {verb} n{node}");
+                let _ = writeln!(scenario, "at {time_ms}ms {verb} n{node}");
             }
-            at += rng.between(100, 1_500);
+            time_ms += rng.between(100, 1_500);
         }
         scenario + "expect lost = 0\nexpect durable\n"
     }
@@ -87,8 +87,8 @@ fn run(scenario: &str) -> Session {
 
 /// The value of a metric by its name, in its base unit.
 fn metric(session: &Session, name: &str) -> i64 {
-    let all = session.final_metrics();
-    all.iter().find(|it| it.name == name).map_or(0, |it| it.value / 1_000_000)
+    let metrics = session.final_metrics();
+    metrics.iter().find(|it| it.name == name).map_or(0, |it| it.value / 1_000_000)
 }
 
 #[test]
@@ -107,8 +107,8 @@ fn wipe_loses_keys_with_one_replica() {
 
 #[test]
 fn crash_schedules_contain_faults() {
-    let texts = (1..=SEEDS).map(|seed| CrashSchedule::from_seed(seed).scenario());
-    let count = |verb: &str| texts.clone().filter(|scenario| scenario.contains(verb)).count();
+    let scenarios = (1..=SEEDS).map(|seed| CrashSchedule::from_seed(seed).scenario());
+    let count = |verb: &str| scenarios.clone().filter(|scenario| scenario.contains(verb)).count();
     assert!(count(" crash ") > 60 && count(" restart ") > 60 && count(" wipe ") > 20);
     assert!(metric(&run(&CrashSchedule::from_seed(1).scenario()), "operations") > 100);
 }
@@ -142,29 +142,31 @@ fn run_schedule(schedule: &RingFaultSchedule) -> RunResult {
 #[test]
 fn guarantees_hold_under_random_faults() {
     // Always run all seeds: runs are cheap, and a smaller sample would miss the rare fake fsync.
-    let all = scale::par_map(&scale::seeds(160, 1..=160), |seed| {
+    let results = scale::par_map(&scale::seeds(160, 1..=160), |seed| {
         let schedule = RingFaultSchedule::from_seed(*seed);
         let result = run_schedule(&schedule);
         (schedule, result)
     });
-    let runs = all.len();
+    let runs = results.len();
     let mut uncovered = Vec::new();
     for kind in FAULT_KINDS {
-        let count = all.iter().filter(|(schedule, _)| schedule.kinds.contains(&kind)).count();
+        let count = results.iter().filter(|(schedule, _)| schedule.kinds.contains(&kind)).count();
         println!("{count:>6} of {runs} schedules include {kind}");
         uncovered.extend((count == 0).then_some(kind));
     }
     for guarantee in [Guarantee::NoDiskLoss, Guarantee::BoundedDiskLoss, Guarantee::Unconstrained] {
-        let matching = all.iter().filter(|(schedule, _)| schedule.guarantee == guarantee).count();
+        let matching =
+            results.iter().filter(|(schedule, _)| schedule.guarantee == guarantee).count();
         println!("{matching:>6} of {runs} schedules have guarantee {guarantee:?}");
     }
     let overlapping_crashes: u32 =
-        all.iter().map(|(schedule, _)| schedule.overlapping_crashes).sum();
+        results.iter().map(|(schedule, _)| schedule.overlapping_crashes).sum();
     println!("{overlapping_crashes:>6} intact replicas crashed during a disk loss");
-    let moved = all.iter().filter(|(_, result)| result.moved > 0).count();
-    let operations: i64 = all.iter().map(|(_, result)| result.operations).sum();
+    let moved = results.iter().filter(|(_, result)| result.moved > 0).count();
+    let operations: i64 = results.iter().map(|(_, result)| result.operations).sum();
     println!("{moved:>6} of {runs} schedules move keys; {operations} operations in total");
-    let failures: Vec<_> = all.iter().filter(|(_, result)| !result.violations.is_empty()).collect();
+    let failures: Vec<_> =
+        results.iter().filter(|(_, result)| !result.violations.is_empty()).collect();
     for (schedule, result) in &failures {
         println!(
             "seed {} ({:?}): {}",
@@ -173,10 +175,10 @@ fn guarantees_hold_under_random_faults() {
             result.violations.join("; ")
         );
     }
-    let first = failures.first().map_or(String::new(), |(schedule, _)| schedule.scenario());
+    let first_failure = failures.first().map_or(String::new(), |(schedule, _)| schedule.scenario());
     assert!(
         failures.is_empty(),
-        "{} of {runs} schedules violate their guarantee; the first is:\n{first}",
+        "{} of {runs} schedules violate their guarantee; the first is:\n{first_failure}",
         failures.len()
     );
     if scale::is_replay() {
@@ -191,7 +193,7 @@ fn guarantees_hold_under_random_faults() {
 /// disks.
 #[test]
 fn nemesis_wipes_stay_within_fault_tolerance() {
-    let (mut lost, mut failing_seeds) = (0, Vec::new());
+    let (mut wiped_disks, mut failing_seeds) = (0, Vec::new());
     let seeds = scale::seeds(8, 1..=24);
     for &seed in &seeds {
         let scenario = format!(
@@ -201,20 +203,24 @@ fn nemesis_wipes_stay_within_fault_tolerance() {
         );
         let mut session = Session::open(LABS, &scenario);
         session.run_to_end();
-        lost += session.lanes().faults.iter().filter(|mark| mark.text.contains("disk")).count();
+        wiped_disks +=
+            session.lanes().faults.iter().filter(|mark| mark.text.contains("disk")).count();
         if session.verdicts()[0].holds != Some(true) {
             failing_seeds.push(seed);
         }
     }
     assert_eq!(failing_seeds, [0_u64; 0], "seeds that lost a key");
-    assert!(scale::is_replay() || lost > seeds.len() / 2, "only {lost} disks were wiped");
+    assert!(
+        scale::is_replay() || wiped_disks > seeds.len() / 2,
+        "only {wiped_disks} disks were wiped"
+    );
 }
 
 /// Regression: the last serving owner lost its disk while the others were catching up, causing a
 /// stale read.
 #[test]
 fn nemesis_mix_causes_no_stale_reads() {
-    let (mut checked, mut failing_seeds) = (0, Vec::new());
+    let (mut event_count, mut failing_seeds) = (0, Vec::new());
     for seed in 26..=50 {
         let scenario = format!(
             "seed {seed}\nend 16s\nring a: 5 nodes, 3 replicas\nnetwork latency 1ms..4ms\n\
@@ -224,11 +230,11 @@ fn nemesis_mix_causes_no_stale_reads() {
         );
         let mut session = Session::open(LABS, &scenario);
         session.run_to_end();
-        checked += session.event_count();
+        event_count += session.event_count();
         if session.verdicts().iter().any(|verdict| verdict.holds != Some(true)) {
             failing_seeds.push(seed);
         }
     }
     assert_eq!(failing_seeds, [0_u64; 0], "seeds with a wrong read or a lost key");
-    assert!(checked > 100_000, "only {checked} events");
+    assert!(event_count > 100_000, "only {event_count} events");
 }

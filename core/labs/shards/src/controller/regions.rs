@@ -32,11 +32,13 @@ impl Configuration {
         command: &ControllerCommand,
     ) -> Result<ConfigDelta, ControllerError> {
         match command {
-            ControllerCommand::Split(key, cause) => self.split(key, *cause),
-            ControllerCommand::Merge(key) => self.merged(key),
-            ControllerCommand::BalanceSize(shard, to, sizes) => {
-                self.reassign(*shard, *to, ConfigChange::BalanceSize(*shard, *to, *sizes))
-            }
+            ControllerCommand::Split { key, cause } => self.split(key, *cause),
+            ControllerCommand::Merge(key) => self.merge(key),
+            ControllerCommand::BalanceSize { shard, to, group_bytes: sizes } => self.reassign(
+                *shard,
+                *to,
+                ConfigChange::BalanceSize { shard: *shard, to: *to, group_bytes: *sizes },
+            ),
             ControllerCommand::BalanceLoad(shard, to, stats) => {
                 self.reassign(*shard, *to, ConfigChange::BalanceLoad(*shard, *to, *stats))
             }
@@ -57,20 +59,23 @@ impl Configuration {
         let (regions, old) = table.split(key, new).ok_or(ControllerError::InvalidBoundary)?;
         let mut owners = self.owners.to_vec();
         owners.push(self.owner(old));
-        Ok((ConfigChange::Split(old, new, cause), owners.into(), Some(Rc::new(regions))))
+        Ok((
+            ConfigChange::Split { left: old, right: new, cause },
+            owners.into(),
+            Some(Rc::new(regions)),
+        ))
     }
 
     /// Merges the key's region into its left neighbour. One group must own both.
-    fn merged(&self, key: &str) -> Result<ConfigDelta, ControllerError> {
+    fn merge(&self, key: &str) -> Result<ConfigDelta, ControllerError> {
         let table = self.regions.as_ref().ok_or(ControllerError::HashSharded)?;
-        let (regions, before, absorbed) =
-            table.merge(key).ok_or(ControllerError::InvalidBoundary)?;
-        if self.owner(before) != self.owner(absorbed) {
+        let (regions, left, absorbed) = table.merge(key).ok_or(ControllerError::InvalidBoundary)?;
+        if self.owner(left) != self.owner(absorbed) {
             return Err(ControllerError::NotColocated);
         }
         let mut owners = self.owners.to_vec();
         owners[absorbed.index()] = None;
-        Ok((ConfigChange::Merge(before, absorbed), owners.into(), Some(Rc::new(regions))))
+        Ok((ConfigChange::Merge { left, absorbed }, owners.into(), Some(Rc::new(regions))))
     }
 
     fn reassign(
@@ -90,10 +95,10 @@ impl Configuration {
 }
 
 impl Controller {
-    pub(super) fn split_or_merged_since(&self, shard: ShardId, since: u32) -> bool {
-        self.after(since).iter().any(|it| match it.reason {
-            ConfigChange::Split(old, new, _) => old == shard || new == shard,
-            ConfigChange::Merge(left, absorbed) => left == shard || absorbed == shard,
+    pub(super) fn split_or_merged_since(&self, shard: ShardId, epoch: u32) -> bool {
+        self.configs_after(epoch).iter().any(|config| match config.reason {
+            ConfigChange::Split { left: old, right: new, .. } => old == shard || new == shard,
+            ConfigChange::Merge { left, absorbed } => left == shard || absorbed == shard,
             _ => false,
         })
     }
@@ -127,14 +132,19 @@ mod tests {
         let mut controller = Controller::default();
         controller.bootstrap(&Rc::new(initial_config())).expect("bootstrap should succeed");
         let split = controller
-            .execute(1, &ControllerCommand::Split("m".into(), SplitCause::Manual))
+            .execute(1, &ControllerCommand::Split { key: "m".into(), cause: SplitCause::Manual })
             .expect("split should succeed");
         assert_eq!((split.owner(ShardId(1)), split.shards().count()), (Some(GroupId(1)), 2));
         assert_eq!(
-            controller.execute(2, &ControllerCommand::Split("m".into(), SplitCause::Manual)),
+            controller.execute(
+                2,
+                &ControllerCommand::Split { key: "m".into(), cause: SplitCause::Manual }
+            ),
             Err(ControllerError::InvalidBoundary)
         );
-        controller.execute(3, &ControllerCommand::Move(ShardId(1), GroupId(2))).expect("move should succeed");
+        controller
+            .execute(3, &ControllerCommand::Move(ShardId(1), GroupId(2)))
+            .expect("move should succeed");
         assert_eq!(
             controller.execute(4, &ControllerCommand::Merge("m".into())),
             Err(ControllerError::NotColocated)
@@ -150,27 +160,30 @@ mod tests {
             (None, Vec::from([ShardId(0)]))
         );
         // A decision based on a stale epoch is rejected.
-        let late = ControllerCommand::IfEpoch(
+        let stale = ControllerCommand::IfEpoch(
             4,
-            Rc::new(ControllerCommand::Split("c".into(), SplitCause::Manual)),
+            Rc::new(ControllerCommand::Split { key: "c".into(), cause: SplitCause::Manual }),
         );
-        assert_eq!(controller.execute(9, &late), Err(ControllerError::StaleEpoch));
+        assert_eq!(controller.execute(9, &stale), Err(ControllerError::StaleEpoch));
         // The migrated region has been merged away.
         assert_eq!(
             controller.execute(7, &ControllerCommand::Cancel(ShardId(1))),
             Err(ControllerError::NoMigration)
         );
         // Rebalancing assigns live regions only.
-        let left = controller
+        let after_leave = controller
             .execute(8, &ControllerCommand::Leave(super::super::GroupSelector::Group(GroupId(1))));
-        assert_eq!(left.map(|it| it.owners.to_vec()), Ok(Vec::from([Some(GroupId(2)), None])));
+        assert_eq!(
+            after_leave.map(|it| it.owners.to_vec()),
+            Ok(Vec::from([Some(GroupId(2)), None]))
+        );
     }
 
     #[test]
     fn delayed_split_does_not_undo_later_merge() {
         let mut controller = Controller::default();
         controller.bootstrap(&Rc::new(initial_config())).expect("bootstrap should succeed");
-        let split = ControllerCommand::Split("m".into(), SplitCause::Manual);
+        let split = ControllerCommand::Split { key: "m".into(), cause: SplitCause::Manual };
         assert_eq!(
             controller.execute(20, &ControllerCommand::Merge("m".into())),
             Err(ControllerError::InvalidBoundary)
@@ -183,10 +196,12 @@ mod tests {
         // Automatic commands do not supersede operator commands.
         let automatic = ControllerCommand::IfEpoch(
             3,
-            Rc::new(ControllerCommand::Split("t".into(), SplitCause::Size(9))),
+            Rc::new(ControllerCommand::Split { key: "t".into(), cause: SplitCause::Size(9) }),
         );
         controller.execute(u64::MAX, &automatic).expect("split should succeed");
-        controller.execute(60, &ControllerCommand::Merge("t".into())).expect("merge should succeed");
+        controller
+            .execute(60, &ControllerCommand::Merge("t".into()))
+            .expect("merge should succeed");
     }
 
     #[test]
@@ -194,7 +209,7 @@ mod tests {
         let mut controller = Controller::default();
         controller.bootstrap(&Rc::new(initial_config())).expect("bootstrap should succeed");
         controller
-            .execute(1, &ControllerCommand::Split("m".into(), SplitCause::Manual))
+            .execute(1, &ControllerCommand::Split { key: "m".into(), cause: SplitCause::Manual })
             .expect("split should succeed");
         let pause =
             ControllerCommand::ForKey("x".into(), Rc::new(ControllerCommand::Pause(ShardId(0))));

@@ -16,23 +16,23 @@ fn bootstrapped(groups: u32, shards: usize) -> Controller {
     let groups: Rc<[ReplicaGroup]> = (1..=groups).map(group).collect();
     let owners = rebalance(&vec![None; shards], &Configuration::members(&groups)).into();
     let mut controller = Controller::default();
-    let (number, reason, regions) = (1, ConfigChange::Initial, None);
-    let first = Configuration {
-        epoch: number,
+    let (epoch, reason, regions) = (1, ConfigChange::Initial, None);
+    let initial_config = Configuration {
+        epoch: epoch,
         reason,
         owners,
         groups,
         regions,
         topology: Topology::default(),
     };
-    controller.bootstrap(&Rc::new(first)).expect("bootstrap should succeed");
+    controller.bootstrap(&Rc::new(initial_config)).expect("bootstrap should succeed");
     controller
 }
 
-fn join(which: GroupSelector) -> ControllerCommand {
+fn join(selector: GroupSelector) -> ControllerCommand {
     let machines = (0..6).map(NodeId).collect();
     ControllerCommand::Join {
-        selector: which,
+        selector: selector,
         capacity: 100,
         replicas: 3,
         machines,
@@ -43,50 +43,58 @@ fn join(which: GroupSelector) -> ControllerCommand {
 #[test]
 fn epochs_are_consecutive_and_commands_idempotent() {
     let mut controller = bootstrapped(2, 10);
-    let joins = join(GroupSelector::Group(GroupId(3)));
-    let next = controller.execute(7, &joins).expect("join should succeed");
+    let join_g3 = join(GroupSelector::Group(GroupId(3)));
+    let next = controller.execute(7, &join_g3).expect("join should succeed");
     assert_eq!((next.epoch, next.reason), (2, ConfigChange::Join(GroupId(3))));
-    assert_eq!(controller.after(1)[0].moves(&next).len(), 0);
-    assert_eq!(controller.execute(7, &joins), Err(ControllerError::Duplicate));
-    assert_eq!(controller.execute(8, &joins), Err(ControllerError::AlreadyMember));
-    let ready =
-        controller.execute(10, &ControllerCommand::Ready(GroupId(3))).expect("group should become ready");
+    assert_eq!(controller.configs_after(1)[0].moves(&next).len(), 0);
+    assert_eq!(controller.execute(7, &join_g3), Err(ControllerError::Duplicate));
+    assert_eq!(controller.execute(8, &join_g3), Err(ControllerError::AlreadyMember));
+    let ready = controller
+        .execute(10, &ControllerCommand::Ready(GroupId(3)))
+        .expect("group should become ready");
     assert_eq!((ready.epoch, next.moves(&ready).len()), (3, 3));
-    let again = controller.execute(11, &ControllerCommand::Ready(GroupId(3)));
-    assert_eq!(again, Err(ControllerError::AlreadyMember));
+    let repeated = controller.execute(11, &ControllerCommand::Ready(GroupId(3)));
+    assert_eq!(repeated, Err(ControllerError::AlreadyMember));
     let shard = ready.shards().find(|it| ready.owner(*it) == Some(GroupId(1)));
     let shard = shard.expect("g1 should own a shard");
-    let moved =
-        controller.execute(9, &ControllerCommand::Move(shard, GroupId(3))).expect("move should succeed");
+    let moved = controller
+        .execute(9, &ControllerCommand::Move(shard, GroupId(3)))
+        .expect("move should succeed");
     assert_eq!((moved.epoch, moved.owner(shard)), (4, Some(GroupId(3))));
-    assert_eq!(controller.after(0).len(), 4);
+    assert_eq!(controller.configs_after(0).len(), 4);
 }
 
 #[test]
 fn concurrent_joins_move_no_shard_twice() {
     let mut rng = Rng::derive(7, 3);
     for _ in 0..300 {
-        let (old, shards) = (rng.between(1, 6) as u32, rng.between(1, 60) as usize);
-        let mut controller = bootstrapped(old, shards);
+        let (initial_groups, shards) = (rng.between(1, 6) as u32, rng.between(1, 60) as usize);
+        let mut controller = bootstrapped(initial_groups, shards);
         let mut waiting: Vec<GroupId> =
-            (1..=rng.between(2, 8) as u32).map(|it| GroupId(old + it)).collect();
+            (1..=rng.between(2, 8) as u32).map(|it| GroupId(initial_groups + it)).collect();
         for id in &waiting {
-            controller.execute(id.0.into(), &join(GroupSelector::Group(*id))).expect("join should succeed");
+            controller
+                .execute(id.0.into(), &join(GroupSelector::Group(*id)))
+                .expect("join should succeed");
         }
-        let first = controller.last().cloned().expect("controller should be bootstrapped");
-        let (mut last, mut moves) = (first.clone(), 0);
+        let initial_config =
+            controller.latest_config().cloned().expect("controller should be bootstrapped");
+        let (mut latest, mut moves) = (initial_config.clone(), 0);
         while !waiting.is_empty() {
             let id = waiting.remove(rng.below(waiting.len() as u64) as usize);
             let next = controller
                 .execute(100 + u64::from(id.0), &ControllerCommand::Ready(id))
                 .expect("group should become ready");
             assert!(next.owners.iter().all(|it| it.is_some_and(|it| !waiting.contains(&it))));
-            moves += last.moves(&next).len();
-            last = next;
+            moves += latest.moves(&next).len();
+            latest = next;
         }
-        let at_once = first.rebalanced(&last.groups);
-        assert_eq!(moves, at_once.iter().zip(&*first.owners).filter(|(a, b)| a != b).count());
-        assert_eq!(last.rebalanced(&last.groups), last.owners);
+        let single_step_owners = initial_config.rebalanced(&latest.groups);
+        assert_eq!(
+            moves,
+            single_step_owners.iter().zip(&*initial_config.owners).filter(|(a, b)| a != b).count()
+        );
+        assert_eq!(latest.rebalanced(&latest.groups), latest.owners);
     }
 }
 
@@ -94,40 +102,52 @@ fn concurrent_joins_move_no_shard_twice() {
 fn removing_unready_group_rebalances() {
     let mut controller = bootstrapped(1, 12);
     for id in [2, 3] {
-        controller.execute(id.into(), &join(GroupSelector::Group(GroupId(id)))).expect("join should succeed");
+        controller
+            .execute(id.into(), &join(GroupSelector::Group(GroupId(id))))
+            .expect("join should succeed");
     }
-    let share = |it: &Configuration| it.owners.iter().filter(|it| **it == Some(GroupId(2))).count();
+    let g2_shard_count =
+        |it: &Configuration| it.owners.iter().filter(|it| **it == Some(GroupId(2))).count();
     assert_eq!(
-        share(&controller.execute(4, &ControllerCommand::Ready(GroupId(2))).expect("group should become ready")),
+        g2_shard_count(
+            &controller
+                .execute(4, &ControllerCommand::Ready(GroupId(2)))
+                .expect("group should become ready")
+        ),
         4
     );
     let leave = ControllerCommand::Leave(GroupSelector::Group(GroupId(3)));
-    assert_eq!(share(&controller.execute(5, &leave).expect("leave should succeed")), 6);
+    assert_eq!(g2_shard_count(&controller.execute(5, &leave).expect("leave should succeed")), 6);
 }
 
 #[test]
 fn new_group_uses_least_loaded_nodes() {
     let mut controller = bootstrapped(2, 10);
-    let next = controller.execute(1, &join(GroupSelector::Home(NodeId(2)))).expect("join should succeed");
+    let next =
+        controller.execute(1, &join(GroupSelector::Home(NodeId(2)))).expect("join should succeed");
     let group = next.group(GroupId(3)).expect("g3 should be a member");
     assert_eq!(&*group.machines, &[NodeId(2), NodeId(0), NodeId(4)]);
     // A returning group keeps its ID and placement.
     controller
         .execute(2, &ControllerCommand::Leave(GroupSelector::Home(NodeId(2))))
         .expect("leave should succeed");
-    let back = controller.execute(3, &join(GroupSelector::Home(NodeId(2)))).expect("rejoin should succeed");
-    assert_eq!(back.group(GroupId(3)), Some(group));
+    let rejoined = controller
+        .execute(3, &join(GroupSelector::Home(NodeId(2))))
+        .expect("rejoin should succeed");
+    assert_eq!(rejoined.group(GroupId(3)), Some(group));
 }
 
 #[test]
 fn delayed_command_is_superseded() {
     let mut controller = bootstrapped(3, 6);
-    let last = controller.last().cloned().expect("controller should be bootstrapped");
-    let shard = last.shards().find(|it| last.owner(*it) == Some(GroupId(1)));
+    let latest = controller.latest_config().cloned().expect("controller should be bootstrapped");
+    let shard = latest.shards().find(|it| latest.owner(*it) == Some(GroupId(1)));
     let shard = shard.expect("g1 should own a shard");
-    controller.execute(20, &ControllerCommand::Move(shard, GroupId(3))).expect("move should succeed");
-    let late = controller.execute(10, &ControllerCommand::Move(shard, GroupId(2)));
-    assert_eq!(late, Err(ControllerError::Superseded));
+    controller
+        .execute(20, &ControllerCommand::Move(shard, GroupId(3)))
+        .expect("move should succeed");
+    let delayed = controller.execute(10, &ControllerCommand::Move(shard, GroupId(2)));
+    assert_eq!(delayed, Err(ControllerError::Superseded));
     controller
         .execute(30, &ControllerCommand::Leave(GroupSelector::Group(GroupId(2))))
         .expect("leave should succeed");
@@ -141,8 +161,8 @@ fn delayed_command_is_superseded() {
 #[test]
 fn a_move_is_cancelled_once() {
     let mut controller = bootstrapped(2, 4);
-    let last = controller.last().cloned().expect("controller should be bootstrapped");
-    let (shard, from) = (ShardId(0), last.owner(ShardId(0)).expect("shard should have an owner"));
+    let latest = controller.latest_config().cloned().expect("controller should be bootstrapped");
+    let (shard, from) = (ShardId(0), latest.owner(ShardId(0)).expect("shard should have an owner"));
     assert_eq!(
         controller.execute(1, &ControllerCommand::Cancel(shard)),
         Err(ControllerError::NoMigration)
@@ -150,8 +170,12 @@ fn a_move_is_cancelled_once() {
     let to = GroupId(3 - from.0);
     controller.execute(2, &ControllerCommand::Move(shard, to)).expect("move should succeed");
     controller.execute(3, &ControllerCommand::Pause(shard)).expect("pause should succeed");
-    let back = controller.execute(4, &ControllerCommand::Cancel(shard)).expect("cancel should succeed");
-    assert_eq!((back.owner(shard), back.reason), (Some(from), ConfigChange::Cancel(shard, from)));
+    let cancelled =
+        controller.execute(4, &ControllerCommand::Cancel(shard)).expect("cancel should succeed");
+    assert_eq!(
+        (cancelled.owner(shard), cancelled.reason),
+        (Some(from), ConfigChange::Cancel(shard, from))
+    );
     assert_eq!(
         controller.execute(5, &ControllerCommand::Cancel(shard)),
         Err(ControllerError::NoMigration)

@@ -35,7 +35,10 @@ pub type TxnId = (ClientId, u32);
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum TxnStep {
     /// Locks a key. `unresolved` lists the sequence numbers of the client's unresolved transactions.
-    Prewrite(Key, Rc<[u32]>),
+    Prewrite {
+        primary: Key,
+        unresolved: Rc<[u32]>,
+    },
     Commit(MvccTimestamp),
     /// Sent by a leader about the primary, or by the client about the secondary.
     CheckStatus,
@@ -46,17 +49,21 @@ pub enum TxnStep {
 }
 
 tagged!(TxnStep {
-    0 Prewrite(a, b),
-    1 Commit(a),
+    0 Prewrite { primary, unresolved },
+    1 Commit(payload),
     2 CheckStatus,
-    3 RollForward(a),
+    3 RollForward(payload),
     4 RollBack,
 });
 
 impl TxnStep {
     #[must_use]
     pub fn bytes(&self) -> u64 {
-        16 + if let Self::Prewrite(_, unresolved) = self { 4 * unresolved.len() as u64 } else { 0 }
+        16 + if let Self::Prewrite { unresolved, .. } = self {
+            4 * unresolved.len() as u64
+        } else {
+            0
+        }
     }
 }
 
@@ -72,7 +79,7 @@ pub enum TxnStatus {
 }
 
 tagged!(TxnStatus {
-    0 Locked(a),
+    0 Locked(payload),
     1 Committed(a, b),
     2 RolledBack,
     3 Forgotten,
@@ -110,7 +117,7 @@ struct ClientTxns {
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(super) struct LockTable {
-    held: Vec<Rc<TxnLock>>,
+    locks: Vec<Rc<TxnLock>>,
     writers: BTreeMap<ClientId, ClientTxns>,
 }
 
@@ -121,13 +128,15 @@ impl LockTable {
 
     /// Approximate encoded size of each lock and of each client's records.
     pub(super) fn sizes(&self) -> impl Iterator<Item = (ClientId, u64)> {
-        let keys = |it: &TxnLock| (it.key.text().len() + it.primary.text().len()) as u64;
-        let held = self.held.iter().map(move |it| (it.txn_id.0, 20 + keys(it) + it.value.bytes()));
-        held.chain(self.writers.iter().map(|(id, it)| (*id, 12 + 28 * it.records.len() as u64)))
+        let key_bytes = |it: &TxnLock| (it.key.text().len() + it.primary.text().len()) as u64;
+        let lock_sizes =
+            self.locks.iter().map(move |it| (it.txn_id.0, 20 + key_bytes(it) + it.value.bytes()));
+        lock_sizes
+            .chain(self.writers.iter().map(|(id, it)| (*id, 12 + 28 * it.records.len() as u64)))
     }
 
     pub(super) fn retain(&mut self, keep: &dyn Fn(ClientId) -> bool) {
-        self.held.retain(|it| keep(it.txn_id.0));
+        self.locks.retain(|it| keep(it.txn_id.0));
         self.writers.retain(|client, _| keep(*client));
     }
 
@@ -142,7 +151,7 @@ impl LockTable {
 impl ShardData {
     #[must_use]
     pub fn locks(&self) -> &[Rc<TxnLock>] {
-        self.locks.as_ref().map_or(&[], |it| &it.held)
+        self.locks.as_ref().map_or(&[], |it| &it.locks)
     }
 
     #[must_use]
@@ -153,7 +162,7 @@ impl ShardData {
     #[must_use]
     pub fn without_locks(mut self) -> Self {
         if let Some(locks) = &mut self.locks {
-            Rc::make_mut(locks).held.clear();
+            Rc::make_mut(locks).locks.clear();
         }
         self
     }
@@ -169,7 +178,7 @@ impl ShardData {
     ) {
         let Some(other) = other else { return };
         let table = self.locks_mut();
-        table.held.extend(other.held.iter().filter(|it| in_range(&it.key)).cloned());
+        table.locks.extend(other.locks.iter().filter(|it| in_range(&it.key)).cloned());
         for (client, ClientTxns { newest, records }) in other.writers.iter() {
             let writer = table.writers.entry(*client).or_default();
             writer.newest = writer.newest.max(*newest);
@@ -181,14 +190,14 @@ impl ShardData {
     ///
     /// # Errors
     /// The conflicting lock of another transaction.
-    pub fn step(
+    pub fn apply_txn_step(
         &mut self,
         request: &ClientRequest,
         step: &TxnStep,
     ) -> Result<(TxnStatus, Option<Rc<TxnLock>>), Rc<TxnLock>> {
         let (txn_id, key) = ((request.client, request.op), &request.operation.key);
-        let held = self.lock(key).cloned();
-        let own_lock = held.clone().filter(|it| it.txn_id == txn_id);
+        let existing_lock = self.lock(key).cloned();
+        let own_lock = existing_lock.clone().filter(|it| it.txn_id == txn_id);
         let final_status = |it: &Rc<LockTable>| it.final_status(txn_id, key);
         if let Some(status) =
             self.locks.as_ref().filter(|_| own_lock.is_none()).and_then(final_status)
@@ -196,26 +205,31 @@ impl ShardData {
             return Ok((status, None));
         }
         let status = match (step, &own_lock) {
-            (TxnStep::Prewrite(..) | TxnStep::CheckStatus, Some(lock)) => {
+            (TxnStep::Prewrite { .. } | TxnStep::CheckStatus, Some(lock)) => {
                 return Ok((TxnStatus::Locked(lock.min_commit_ts), None));
             }
-            (TxnStep::Prewrite(primary, unresolved), None) => {
-                return held.map_or_else(|| Ok(self.prewrite(request, primary, unresolved)), Err);
+            (TxnStep::Prewrite { primary, unresolved }, None) => {
+                return existing_lock
+                    .map_or_else(|| Ok(self.prewrite(request, primary, unresolved)), Err);
             }
-            (TxnStep::Commit(at) | TxnStep::RollForward(at), Some(lock)) => {
-                let now = request.timestamp.map(|now| now.max(*at));
+            (TxnStep::Commit(commit_ts) | TxnStep::RollForward(commit_ts), Some(lock)) => {
+                let now = request.timestamp.map(|now| now.max(*commit_ts));
                 let version = self.write(key, lock.value.clone(), now).version;
                 if now.is_some() {
-                    self.backdate(&BackdatedVersion { key: key.clone(), version, commit_ts: *at });
+                    self.backdate(&BackdatedVersion {
+                        key: key.clone(),
+                        version,
+                        commit_ts: *commit_ts,
+                    });
                 }
-                TxnStatus::Committed(*at, version)
+                TxnStatus::Committed(*commit_ts, version)
             }
             // Nothing to commit without a lock. The rollback record rejects a late prewrite.
             _ => TxnStatus::RolledBack,
         };
         self.digest = StableHasher::of(&(self.digest, request));
         let locks = self.locks_mut();
-        locks.held.retain(|it| it.txn_id != txn_id || it.key != *key);
+        locks.locks.retain(|it| it.txn_id != txn_id || it.key != *key);
         locks.writers.entry(request.client).or_default().records.push(TxnRecord {
             op: request.op,
             key: key.clone(),
@@ -230,7 +244,7 @@ impl ShardData {
         primary: &Key,
         unresolved: &[u32],
     ) -> (TxnStatus, Option<Rc<TxnLock>>) {
-        let at = request.timestamp.map_or(MvccTimestamp(0), |now| {
+        let min_commit_ts = request.timestamp.map_or(MvccTimestamp(0), |now| {
             MvccTimestamp::from_version(Version(self.next_version(now)))
         });
         let lock = Rc::new(TxnLock {
@@ -238,14 +252,14 @@ impl ShardData {
             key: request.operation.key.clone(),
             primary: primary.clone(),
             value: request.operation.new_value(None).unwrap_or(Value::Tombstone),
-            min_commit_ts: at,
+            min_commit_ts: min_commit_ts,
         });
         self.digest = StableHasher::of(&(self.digest, request));
         let locks = self.locks_mut();
-        locks.held.push(lock.clone());
+        locks.locks.push(lock.clone());
         let writer = locks.writers.entry(request.client).or_default();
         writer.newest = request.op;
         writer.records.retain(|it| it.op >= request.op || unresolved.contains(&it.op));
-        (TxnStatus::Locked(at), Some(lock))
+        (TxnStatus::Locked(min_commit_ts), Some(lock))
     }
 }

@@ -31,8 +31,8 @@ pub struct MvccTimestamp(pub u64);
 
 impl MvccTimestamp {
     #[must_use]
-    pub fn before(wall: Time, ago: Duration) -> Self {
-        Self((wall.0.saturating_sub(ago.0) / 1_000).min(u64::MAX / LOGICAL_RANGE / 2))
+    pub fn before(wall: Time, offset: Duration) -> Self {
+        Self((wall.0.saturating_sub(offset.0) / 1_000).min(u64::MAX / LOGICAL_RANGE / 2))
     }
 
     #[must_use]
@@ -87,8 +87,11 @@ impl VersionChain {
     }
 }
 
-fn find_backdated<'b>(all: &'b [BackdatedVersion], item: &Item) -> Option<&'b BackdatedVersion> {
-    all.get(all.binary_search_by_key(&item.version, |it| it.version).ok()?)
+fn find_backdated<'b>(
+    entries: &'b [BackdatedVersion],
+    item: &Item,
+) -> Option<&'b BackdatedVersion> {
+    entries.get(entries.binary_search_by_key(&item.version, |it| it.version).ok()?)
 }
 
 impl Keyed for VersionChain {
@@ -133,13 +136,13 @@ impl ShardData {
             return;
         }
         let history = Rc::make_mut(self.mvcc.get_or_insert_default());
-        let all = &mut history
+        let entries = &mut history
             .chains
             .get_or_insert_with(&new.key, || VersionChain::new(&new.key))
             .backdated;
-        if let Err(at) = all.binary_search_by_key(&new.version, |it| it.version) {
+        if let Err(index) = entries.binary_search_by_key(&new.version, |it| it.version) {
             history.bytes += BackdatedVersion::BYTES;
-            all.insert(at, new.clone());
+            entries.insert(index, new.clone());
         }
     }
 
@@ -176,16 +179,16 @@ impl ShardData {
     }
 
     pub(super) fn next_version(&self, now: MvccTimestamp) -> u64 {
-        let (next, at) = (self.version + 1, now.0.max(self.window.max_read_ts.0 + 1));
-        next.max(at * LOGICAL_RANGE + next % LOGICAL_RANGE)
+        let (next, timestamp_ms) = (self.version + 1, now.0.max(self.window.max_read_ts.0 + 1));
+        next.max(timestamp_ms * LOGICAL_RANGE + next % LOGICAL_RANGE)
     }
 
     pub(super) fn retain_version(&mut self, item: Item) {
         let history = Rc::make_mut(self.mvcc.get_or_insert_default());
-        let older = history.chains.get_or_insert_with(&item.key, || VersionChain::new(&item.key));
-        if let Err(at) = older.items.binary_search_by_key(&item.version, |it| it.version) {
+        let chain = history.chains.get_or_insert_with(&item.key, || VersionChain::new(&item.key));
+        if let Err(index) = chain.items.binary_search_by_key(&item.version, |it| it.version) {
             (history.count, history.bytes) = (history.count + 1, history.bytes + item.bytes());
-            older.items.insert(at, item);
+            chain.items.insert(index, item);
         }
     }
 
@@ -194,14 +197,16 @@ impl ShardData {
         let is_expired = |version| MvccTimestamp::from_version(version) <= self.window.gc_horizon;
         let obsolete =
             self.versions(newest).take_while(|it| is_expired(it.version)).count().saturating_sub(1);
-        let passed = self.backdated_of(key).partition_point(|it| is_expired(it.version));
-        let Some(history) = self.mvcc.as_mut().filter(|_| obsolete + passed > 0).map(Rc::make_mut)
+        let expired_backdated = self.backdated_of(key).partition_point(|it| is_expired(it.version));
+        let Some(history) =
+            self.mvcc.as_mut().filter(|_| obsolete + expired_backdated > 0).map(Rc::make_mut)
         else {
             return;
         };
-        let Some(older) = history.chains.get_mut(key) else { return };
-        history.bytes -= BackdatedVersion::BYTES * older.backdated.drain(..passed).len() as u64;
-        for item in older.items.drain(..obsolete) {
+        let Some(chain) = history.chains.get_mut(key) else { return };
+        history.bytes -=
+            BackdatedVersion::BYTES * chain.backdated.drain(..expired_backdated).len() as u64;
+        for item in chain.items.drain(..obsolete) {
             (history.count, history.bytes) = (history.count - 1, history.bytes - item.bytes());
         }
     }
@@ -218,8 +223,8 @@ impl ShardData {
             self.digest = StableHasher::of(&(self.digest, horizon));
         }
         let before = self.history_size().0;
-        let older = self.mvcc.iter().flat_map(|history| history.chains.iter());
-        let keys: Vec<Key> = older.map(|it| it.key.clone()).collect();
+        let chains = self.mvcc.iter().flat_map(|history| history.chains.iter());
+        let keys: Vec<Key> = chains.map(|it| it.key.clone()).collect();
         for key in &keys {
             self.gc_key(key);
         }
@@ -243,8 +248,9 @@ impl ShardData {
 
     pub fn scan_at(&mut self, from: &Key, count: u16, at: MvccTimestamp) -> Option<Vec<Item>> {
         self.record_read(at)?;
-        let all = self.items.by_text(from.text());
-        let found = all.filter_map(|newest| visible_version(self.mvcc.as_deref(), newest, at));
+        let newest_items = self.items.by_text(from.text());
+        let found =
+            newest_items.filter_map(|newest| visible_version(self.mvcc.as_deref(), newest, at));
         Some(found.take(count.into()).cloned().collect())
     }
 }
@@ -255,14 +261,14 @@ fn visible_version<'i>(
     newest: &'i Item,
     at: MvccTimestamp,
 ) -> Option<&'i Item> {
-    let history = history.and_then(|history| history.chains.get(&newest.key));
-    let (older, backdated) = history.map_or((&[][..], &[][..]), |it| (&it.items, &it.backdated));
-    let since = |item| {
+    let chain = history.and_then(|chain| chain.chains.get(&newest.key));
+    let (older, backdated) = chain.map_or((&[][..], &[][..]), |it| (&it.items, &it.backdated));
+    let visible_from = |item| {
         find_backdated(backdated, item)
             .map_or(MvccTimestamp::from_version(item.version), |it| it.commit_ts)
     };
-    let mut all = older.iter().chain([newest]).rev();
-    all.find(|it| since(it) <= at).filter(|it| it.value != Value::Tombstone)
+    let mut newest_first = older.iter().chain([newest]).rev();
+    newest_first.find(|it| visible_from(it) <= at).filter(|it| it.value != Value::Tombstone)
 }
 
 #[cfg(test)]
@@ -273,11 +279,11 @@ mod tests {
     use shardlab_runtime::client::Op;
 
     fn put(data: &mut ShardData, key: &str, value: &str, at: u64) {
-        let what = Op::put(Key::new(key), Value::Text(value.into()));
+        let operation = Op::put(Key::new(key), Value::Text(value.into()));
         data.apply(&ClientRequest {
             client: data.version,
             op: 1,
-            operation: what,
+            operation: operation,
             region: None,
             timestamp: Some(MvccTimestamp(at)),
             step: None,
@@ -333,10 +339,11 @@ mod tests {
         left.absorb(&right);
         let (mut copy, mut cursor) = (ShardData::default(), CopyCursor::default());
         while !cursor.covers(&left) {
-            let (mut items, upto) = left.next_batch(&cursor, 1).expect("cursor should not be ahead of the data");
+            let (mut items, next_cursor) =
+                left.next_batch(&cursor, 1).expect("cursor should not be ahead of the data");
             items.reverse();
             copy.ingest(&items, &[], true);
-            cursor = upto;
+            cursor = next_cursor;
         }
         assert_eq!(
             (checksum(copy.all_versions()), copy.history_size()),

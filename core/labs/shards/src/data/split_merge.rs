@@ -13,7 +13,7 @@ impl ShardData {
     /// `key` belongs to the right half.
     #[must_use]
     pub fn split_at(&self, key: &str) -> (Self, Self) {
-        let part = |is_right: bool| {
+        let half = |is_right: bool| {
             let mut data = Self { version: self.version, window: self.window, ..Self::default() };
             data.copy_keys(self, |item| (item.key.text() >= key) == is_right);
             data.import_locks(self.locks.as_deref(), &|locked_key| {
@@ -23,7 +23,7 @@ impl ShardData {
             data.digest = StableHasher::of(&(self.digest, key, is_right));
             data
         };
-        (part(false), part(true))
+        (half(false), half(true))
     }
 
     fn copy_keys(&mut self, other: &Self, in_range: impl Fn(&&Item) -> bool) {
@@ -41,7 +41,7 @@ impl ShardData {
         self.import_locks(other.locks.as_deref(), &|_| true);
         self.advance_window(other.window);
         for (client, (op, outcome)) in other.dedup_table.to_map().iter() {
-            if self.dedup_table.get(client).is_none_or(|(known, _)| known < op) {
+            if self.dedup_table.get(client).is_none_or(|(known_op, _)| known_op < op) {
                 self.dedup_table.insert(*client, (*op, outcome.clone()));
             }
         }
@@ -51,10 +51,10 @@ impl ShardData {
 
     #[must_use]
     pub fn key_sizes(&self) -> Vec<(Rc<str>, u64)> {
-        let mut all: Vec<&Item> = self.items().collect();
-        all.sort_by_key(|item| item.key.text());
+        let mut items: Vec<&Item> = self.items().collect();
+        items.sort_by_key(|item| item.key.text());
         let bytes = |item| self.versions(item).map(Item::bytes).sum();
-        all.iter().map(|item| (item.key.text().into(), bytes(item))).collect()
+        items.iter().map(|item| (item.key.text().into(), bytes(item))).collect()
     }
 
     /// Size of non-deleted keys plus retained old versions.
@@ -72,25 +72,32 @@ mod tests {
     use shardlab_runtime::client::{Op, OpKind};
     use shardlab_storage::Key;
 
-    fn call(client: u64, op: u32, key: &str) -> ClientRequest {
+    fn append_request(client: u64, op: u32, key: &str) -> ClientRequest {
         let value = Some(Value::Text("a".into()));
-        let what = Op { verb: OpKind::Append, key: Key::new(key), value, expected: None };
-        ClientRequest { client, op, operation: what, region: None, timestamp: None, step: None }
+        let operation = Op { kind: OpKind::Append, key: Key::new(key), value, expected: None };
+        ClientRequest {
+            client,
+            op,
+            operation: operation,
+            region: None,
+            timestamp: None,
+            step: None,
+        }
     }
 
     #[test]
     fn dedup_table_survives_split_and_merge() {
         let mut data = ShardData::default();
-        let ExecResult::Executed(first) = data.apply(&call(1, 1, "b")) else { panic!() };
-        data.apply(&call(2, 1, "x"));
+        let ExecResult::Executed(first) = data.apply(&append_request(1, 1, "b")) else { panic!() };
+        data.apply(&append_request(2, 1, "x"));
         let (mut left, mut right) = data.split_at("m");
         assert_eq!((left.key_count(), right.key_count(), left.version()), (1, 1, 2));
-        assert_eq!(left.apply(&call(1, 1, "b")), ExecResult::Duplicate(first.clone()));
+        assert_eq!(left.apply(&append_request(1, 1, "b")), ExecResult::Duplicate(first.clone()));
         // The client continues in the right half; then the halves merge.
-        right.apply(&call(1, 2, "y"));
+        right.apply(&append_request(1, 2, "y"));
         left.absorb(&right);
         assert_eq!((left.key_count(), left.version()), (3, 3));
-        assert_eq!(left.apply(&call(1, 1, "b")), ExecResult::Stale);
-        assert!(matches!(left.apply(&call(1, 2, "y")), ExecResult::Duplicate(_)));
+        assert_eq!(left.apply(&append_request(1, 1, "b")), ExecResult::Stale);
+        assert!(matches!(left.apply(&append_request(1, 2, "y")), ExecResult::Duplicate(_)));
     }
 }

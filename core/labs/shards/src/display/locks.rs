@@ -10,7 +10,7 @@ pub(super) fn request(request: &ClientRequest) -> String {
     let key = request.operation.key.text();
     match request.step.as_deref() {
         None => super::op(&request.operation),
-        Some(TxnStep::Prewrite(primary, _)) => {
+        Some(TxnStep::Prewrite { primary, .. }) => {
             format!("prewrite {} (primary {})", super::op(&request.operation), primary.text())
         }
         Some(TxnStep::Commit(_)) => format!("commit {key}"),
@@ -20,24 +20,24 @@ pub(super) fn request(request: &ClientRequest) -> String {
     }
 }
 
-pub(super) fn status(it: &TxnStepResult) -> String {
-    let status = match it.status {
+pub(super) fn status(result: &TxnStepResult) -> String {
+    let status = match result.status {
         TxnStatus::Locked(_) => "is locked",
-        TxnStatus::Committed(..) if it.is_resolution() => {
+        TxnStatus::Committed(..) if result.is_resolution() => {
             "is rolled forward because its primary committed"
         }
         TxnStatus::Committed(..) => "is committed",
-        TxnStatus::RolledBack if it.is_resolution() => "is rolled back",
+        TxnStatus::RolledBack if result.is_resolution() => "is rolled back",
         TxnStatus::RolledBack => "is not locked; the transaction was rolled back",
         TxnStatus::Forgotten => "is not locked; the transaction record was dropped",
     };
-    format!("{} {status}", it.request.operation.key.text())
+    format!("{} {status}", result.request.operation.key.text())
 }
 
 /// The `when` keyword that a step triggers.
-pub(super) fn trigger(it: &TxnStepResult) -> Option<&'static str> {
-    match (it.status, it.lock.as_ref()?.is_primary()) {
-        _ if it.is_resolution() => Some("lock-resolved"),
+pub(super) fn trigger(result: &TxnStepResult) -> Option<&'static str> {
+    match (result.status, result.lock.as_ref()?.is_primary()) {
+        _ if result.is_resolution() => Some("lock-resolved"),
         (TxnStatus::Locked(_), false) => Some("pair-locked"),
         (TxnStatus::Committed(..), true) => Some("pair-committed"),
         _ => None,
@@ -45,11 +45,15 @@ pub(super) fn trigger(it: &TxnStepResult) -> Option<&'static str> {
 }
 
 /// The lane, event kind and text of an applied step. Resolutions and rollbacks are highlighted.
-pub(super) fn applied(group: &str, it: &TxnStepResult) -> (TimelineLane, &'static str, String) {
-    let lane = if it.is_resolution() || it.status == TxnStatus::RolledBack {
+pub(super) fn applied(group: &str, result: &TxnStepResult) -> (TimelineLane, &'static str, String) {
+    let lane = if result.is_resolution() || result.status == TxnStatus::RolledBack {
         TimelineLane::Protocol
     } else {
         TimelineLane::Network
     };
-    (lane, trigger(it).unwrap_or("applied"), format!("{group}, s{}: {}", it.shard.0, status(it)))
+    (
+        lane,
+        trigger(result).unwrap_or("applied"),
+        format!("{group}, s{}: {}", result.shard.0, status(result)),
+    )
 }

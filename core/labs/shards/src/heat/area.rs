@@ -23,15 +23,18 @@ const LOOKBACK: Duration = Duration::seconds(30);
 pub enum RowRange {
     Shards(Range<usize>),
     /// Start and exclusive end key.
-    Keys(String, Option<String>),
+    Keys {
+        start: String,
+        end: Option<String>,
+    },
 }
 
 impl RowRange {
     fn contains(&self, key: &Key, config: &Configuration) -> bool {
         match self {
             Self::Shards(shards) => shards.contains(&config.shard(key).index()),
-            Self::Keys(first, next) => {
-                key.text() >= &**first && next.as_ref().is_none_or(|next| key.text() < &**next)
+            Self::Keys { start: first, end } => {
+                key.text() >= &**first && end.as_ref().is_none_or(|end| key.text() < &**end)
             }
         }
     }
@@ -39,8 +42,8 @@ impl RowRange {
     fn is_before(&self, other: &Self) -> bool {
         match (self, other) {
             (Self::Shards(range), Self::Shards(other)) => range.end <= other.start,
-            (Self::Keys(_, next), Self::Keys(first, _)) => {
-                next.as_ref().is_some_and(|next| next <= first)
+            (Self::Keys { end, .. }, Self::Keys { start: first, .. }) => {
+                end.as_ref().is_some_and(|end| end <= first)
             }
             _ => true,
         }
@@ -63,32 +66,34 @@ impl HeatMap {
 
     /// The area between two corners, each given as column and row.
     #[must_use]
-    pub fn area(&self, one: [usize; 2], other: [usize; 2]) -> Option<HeatArea> {
-        let (first, last) =
-            (self.rows.get(one[1].min(other[1]))?, self.rows.get(one[1].max(other[1]))?);
-        let part = match (&first.range, &last.range) {
+    pub fn area(&self, corner: [usize; 2], opposite: [usize; 2]) -> Option<HeatArea> {
+        let (first, last) = (
+            self.rows.get(corner[1].min(opposite[1]))?,
+            self.rows.get(corner[1].max(opposite[1]))?,
+        );
+        let range = match (&first.range, &last.range) {
             (RowRange::Shards(first), RowRange::Shards(last)) => {
                 RowRange::Shards(first.start..last.end)
             }
-            (RowRange::Keys(first, _), RowRange::Keys(_, next)) => {
-                RowRange::Keys(first.clone(), next.clone())
+            (RowRange::Keys { start: first, .. }, RowRange::Keys { end, .. }) => {
+                RowRange::Keys { start: first.clone(), end: end.clone() }
             }
             _ => return None,
         };
-        let at = |column: usize| Time(self.from.0 + column as u64 * self.bucket_width.0);
+        let column_start = |column: usize| Time(self.from.0 + column as u64 * self.bucket_width.0);
         Some(HeatArea {
-            range: part,
-            from: at(one[0].min(other[0])),
-            until: at(one[0].max(other[0]) + 1),
+            range: range,
+            from: column_start(corner[0].min(opposite[0])),
+            until: column_start(corner[0].max(opposite[0]) + 1),
         })
     }
 
     /// Column and row ranges that overlap `area`.
     #[must_use]
     pub fn cells(&self, area: &HeatArea) -> [Range<usize>; 2] {
-        let (from, upto) = (area.from.since(self.from).0, area.until.since(self.from).0);
+        let (from, until) = (area.from.since(self.from).0, area.until.since(self.from).0);
         let columns = (from / self.bucket_width.0) as usize
-            ..(upto.div_ceil(self.bucket_width.0) as usize).min(self.columns());
+            ..(until.div_ceil(self.bucket_width.0) as usize).min(self.columns());
         let first = self.rows.partition_point(|row| row.range.is_before(&area.range));
         [columns, first..self.rows.partition_point(|row| !area.range.is_before(&row.range))]
     }
@@ -106,12 +111,12 @@ pub fn operations(
         return (0, Vec::new());
     };
     let now = view.cluster.now();
-    let (mut open, mut all) = (BTreeMap::new(), Vec::new());
+    let (mut pending, mut overlapping) = (BTreeMap::new(), Vec::new());
     for event in history
         .trace
         .since(history.trace.count_before(Time(area.from.0.saturating_sub(LOOKBACK.0))))
     {
-        if event.at > now || event.at >= area.until && open.is_empty() {
+        if event.at > now || event.at >= area.until && pending.is_empty() {
             break;
         }
         let SimEventKind::Traced(AnyTraceEvent::Client(client_event)) = &event.kind else {
@@ -123,33 +128,37 @@ pub fn operations(
                 && area.range.contains(key, config)
         };
         match client_event {
-            ClientEvent::Invoked(asked) if in_area(&asked.key) => {
-                open.insert((event.node, asked.op), (event, client_event, asked.queue_time));
+            ClientEvent::Invoked(invocation) if in_area(&invocation.key) => {
+                pending.insert(
+                    (event.node, invocation.op),
+                    (event, client_event, invocation.queue_time),
+                );
             }
             ClientEvent::Rejected { key, .. } if event.at >= area.from && in_area(key) => {
-                all.push((Duration::ZERO, event.seq, client_event, None));
+                overlapping.push((Duration::ZERO, event.seq, client_event, None));
             }
             ClientEvent::Completed { op, outcome } => {
-                let asked = open.remove(&(event.node, *op)).filter(|_| event.at >= area.from);
-                all.extend(asked.map(|(start, client_event, waited)| {
-                    (event.at.since(start.at) + waited, event.seq, client_event, Some(outcome))
+                let invocation =
+                    pending.remove(&(event.node, *op)).filter(|_| event.at >= area.from);
+                overlapping.extend(invocation.map(|(start, client_event, queue_time)| {
+                    (event.at.since(start.at) + queue_time, event.seq, client_event, Some(outcome))
                 }));
             }
             _ => {}
         }
     }
-    all.extend(open.values().map(|(start, client_event, waited)| {
-        (now.since(start.at) + *waited, start.seq, *client_event, None)
+    overlapping.extend(pending.values().map(|(start, client_event, queue_time)| {
+        (now.since(start.at) + *queue_time, start.seq, *client_event, None)
     }));
-    all.sort_by_key(|(elapsed, seq, ..)| (u64::MAX - elapsed.0, *seq));
-    let steps = all.iter().take(limit).map(|(elapsed, seq, client_event, outcome)| {
-        let asked = describe_event(client_event).text;
+    overlapping.sort_by_key(|(elapsed, seq, ..)| (u64::MAX - elapsed.0, *seq));
+    let steps = overlapping.iter().take(limit).map(|(elapsed, seq, client_event, outcome)| {
+        let description = describe_event(client_event).text;
         let text = match outcome {
-            Some(outcome) => format!("{asked}: {} after {elapsed}", format_outcome(outcome)),
-            None if matches!(client_event, ClientEvent::Rejected { .. }) => asked,
-            None => format!("{asked}: pending for {elapsed}"),
+            Some(outcome) => format!("{description}: {} after {elapsed}", format_outcome(outcome)),
+            None if matches!(client_event, ClientEvent::Rejected { .. }) => description,
+            None => format!("{description}: pending for {elapsed}"),
         };
         ExplanationStep { seq: *seq, text }
     });
-    (all.len(), steps.collect())
+    (overlapping.len(), steps.collect())
 }

@@ -24,7 +24,7 @@ pub struct RegionBoundary {
 fn accessed_keys(heat: &HeatSeries<Rc<str>>) -> Vec<&Rc<str>> {
     let mut keys: Vec<&Rc<str>> = heat
         .within(&(0..usize::MAX))
-        .filter(|(_, _, count)| count.reads + count.writes > 0)
+        .filter(|(_, _, cell)| cell.reads + cell.writes > 0)
         .map(|(_, key, _)| key)
         .collect();
     keys.sort();
@@ -34,27 +34,27 @@ fn accessed_keys(heat: &HeatSeries<Rc<str>>) -> Vec<&Rc<str>> {
 
 /// Each region start key with its lifetime.
 fn boundaries(metrics: &ShardMetrics) -> Vec<(Rc<str>, Time, Option<Time>)> {
-    let mut open: BTreeMap<Rc<str>, Time> = BTreeMap::new();
+    let mut live_since: BTreeMap<Rc<str>, Time> = BTreeMap::new();
     let mut boundaries = Vec::new();
-    let mut before = None;
+    let mut previous_table = None;
     for (at, next) in &metrics.configurations {
         let Some(table) = next.regions.as_ref() else { continue };
-        if before.replace(table) == Some(table) {
+        if previous_table.replace(table) == Some(table) {
             continue;
         }
         let start_keys: Vec<&Rc<str>> = table.start_keys().skip(1).collect();
-        open.retain(|key, since| {
-            let stays = start_keys.contains(&key);
-            if !stays {
+        live_since.retain(|key, since| {
+            let still_exists = start_keys.contains(&key);
+            if !still_exists {
                 boundaries.push((key.clone(), *since, Some(*at)));
             }
-            stays
+            still_exists
         });
         for key in start_keys {
-            open.entry(key.clone()).or_insert(*at);
+            live_since.entry(key.clone()).or_insert(*at);
         }
     }
-    boundaries.extend(open.iter().map(|(key, since)| (key.clone(), *since, None)));
+    boundaries.extend(live_since.iter().map(|(key, since)| (key.clone(), *since, None)));
     boundaries
 }
 
@@ -63,48 +63,53 @@ impl HeatMap {
         &mut self,
         metrics: &ShardMetrics,
         (heat, buckets): (&HeatSeries<Rc<str>>, &Range<usize>),
-        rows: usize,
-        part: Option<&RowRange>,
+        max_rows: usize,
+        selection: Option<&RowRange>,
     ) {
-        let (first, last) = match part {
-            Some(RowRange::Keys(first, next)) => (first.as_str(), next.as_deref()),
+        let (start_key, end_key) = match selection {
+            Some(RowRange::Keys { start: start_key, end: next }) => {
+                (start_key.as_str(), next.as_deref())
+            }
             _ => ("", None),
         };
-        let in_range = |key: &str| key >= first && last.is_none_or(|last| key < last);
+        let in_range = |key: &str| key >= start_key && end_key.is_none_or(|end_key| key < end_key);
         let mut keys = accessed_keys(heat);
         keys.retain(|key| in_range(key));
-        let keys_per_row = keys.len().div_ceil(rows.max(1)).max(1);
-        for at in (0..keys.len()).step_by(keys_per_row) {
-            let from = if at == 0 { first } else { keys[at] };
-            let next = keys.get(at + keys_per_row).map(|key| &***key).or(last);
+        let keys_per_row = keys.len().div_ceil(max_rows.max(1)).max(1);
+        for index in (0..keys.len()).step_by(keys_per_row) {
+            let from = if index == 0 { start_key } else { keys[index] };
+            let next = keys.get(index + keys_per_row).map(|key| &***key).or(end_key);
             self.push_row(
-                String::from(&**keys[at]),
-                RowRange::Keys(from.into(), next.map(String::from)),
+                String::from(&**keys[index]),
+                RowRange::Keys { start: from.into(), end: next.map(String::from) },
                 buckets.len(),
             );
         }
         let position = |key: &str| keys.partition_point(|other| ***other < *key);
-        for (at, key, one) in heat.within(buckets).filter(|(_, key, _)| in_range(key)) {
+        for (bucket, key, cell) in heat.within(buckets).filter(|(_, key, _)| in_range(key)) {
             // A key without a row counts towards the preceding row.
-            let before = keys.partition_point(|other| **other <= *key).saturating_sub(1);
-            self.add(before / keys_per_row, at, one);
+            let key_index = keys.partition_point(|other| **other <= *key).saturating_sub(1);
+            self.add(key_index / keys_per_row, bucket, cell);
         }
-        for one in metrics.completed_migrations() {
-            let config = metrics.configurations.iter().find(|(_, it)| it.epoch == one.epoch);
-            let range = config.and_then(|(_, it)| it.regions.as_ref()?.bounds(one.shard));
-            let (Some((first, next)), Some(at)) = (range, one.started_at) else { continue };
-            let (from, upto) = (position(first), next.map_or(keys.len(), |next| position(next)));
+        for migration in metrics.completed_migrations() {
+            let config = metrics.configurations.iter().find(|(_, it)| it.epoch == migration.epoch);
+            let range = config.and_then(|(_, it)| it.regions.as_ref()?.bounds(migration.shard));
+            let (Some((start_key, next)), Some(at)) = (range, migration.target_started_at) else {
+                continue;
+            };
+            let (from, until) =
+                (position(start_key), next.map_or(keys.len(), |next| position(next)));
             let rows =
-                self.rows.iter_mut().take(upto.div_ceil(keys_per_row)).skip(from / keys_per_row);
-            rows.filter(|_| from < upto).for_each(|row| row.moves.push(at));
+                self.rows.iter_mut().take(until.div_ceil(keys_per_row)).skip(from / keys_per_row);
+            rows.filter(|_| from < until).for_each(|row| row.moves.push(at));
         }
-        let edge = |(key, from, upto): (Rc<str>, Time, Option<Time>)| {
+        let to_boundary = |(key, from, until): (Rc<str>, Time, Option<Time>)| {
             in_range(&key).then(|| RegionBoundary {
                 position: (position(&key) * 1_000 / keys_per_row) as u32,
                 from,
-                until: upto,
+                until: until,
             })
         };
-        self.boundaries = boundaries(metrics).into_iter().filter_map(edge).collect();
+        self.boundaries = boundaries(metrics).into_iter().filter_map(to_boundary).collect();
     }
 }

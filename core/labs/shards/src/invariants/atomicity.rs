@@ -25,10 +25,10 @@ pub(super) struct AtomicityChecker {
 impl AtomicityChecker {
     pub(super) fn on_applied(&mut self, result: &ApplyResult, seq: u32) {
         match result {
-            ApplyResult::TxnStep(it) => self.on_step(it, seq),
+            ApplyResult::TxnStep(step) => self.on_step(step, seq),
             ApplyResult::Read(read) => {
                 self.check_missed_write(
-                    &|key, at| at <= read.at && read.covers(key),
+                    &|key, commit_ts| commit_ts <= read.read_ts && read.covers(key),
                     "a snapshot read missed",
                     seq,
                 );
@@ -43,7 +43,7 @@ impl AtomicityChecker {
     }
 
     pub(super) fn pending_count(&self) -> usize {
-        self.secondaries.iter().filter(|(_, due)| due.is_some()).count()
+        self.secondaries.iter().filter(|(_, commit)| commit.is_some()).count()
     }
 
     /// Reports a violation if `predicate` matches the unwritten secondary of a committed primary.
@@ -53,36 +53,44 @@ impl AtomicityChecker {
         description: &str,
         seq: u32,
     ) {
-        for (lock, due) in &self.secondaries {
-            if let Some((_, before)) = due.filter(|(at, _)| predicate(&lock.key, *at)) {
+        for (lock, commit) in &self.secondaries {
+            if let Some((_, commit_seq)) =
+                commit.filter(|(commit_ts, _)| predicate(&lock.key, *commit_ts))
+            {
                 let (key, primary) = (lock.key.text(), lock.primary.text());
                 let message = format!(
                     "{primary} and {key} were committed together, and {description} the write of {key}"
                 );
-                self.violation.get_or_insert((message.into(), [before, seq]));
+                self.violation.get_or_insert((message.into(), [commit_seq, seq]));
             }
         }
     }
 
-    fn on_step(&mut self, it: &TxnStepResult, seq: u32) {
-        let (txn_id, key) = ((it.request.client, it.request.op), &it.request.operation.key);
+    fn on_step(&mut self, step: &TxnStepResult, seq: u32) {
+        let (txn_id, key) = ((step.request.client, step.request.op), &step.request.operation.key);
         let index = self.secondaries.iter().position(|(lock, _)| lock.txn_id == txn_id);
-        let is_atomic = match (it.status, &it.lock, index) {
+        let is_atomic = match (step.status, &step.lock, index) {
             (TxnStatus::Locked(_), Some(lock), _) if !lock.is_primary() => {
                 return self.secondaries.push((lock.clone(), None));
             }
-            (TxnStatus::Committed(at, _), Some(lock), Some(index)) if lock.is_primary() => {
-                self.secondaries[index].1.replace((at, seq)).is_none()
+            (TxnStatus::Committed(commit_ts, _), Some(lock), Some(index)) if lock.is_primary() => {
+                self.secondaries[index].1.replace((commit_ts, seq)).is_none()
             }
-            (TxnStatus::Committed(at, _), Some(_), Some(index)) => {
-                self.secondaries.remove(index).1.is_some_and(|(due, _)| due == at)
-            }
+            (TxnStatus::Committed(commit_ts, _), Some(_), Some(index)) => self
+                .secondaries
+                .remove(index)
+                .1
+                .is_some_and(|(primary_ts, _)| primary_ts == commit_ts),
             (TxnStatus::Committed(..), Some(_), None) => false,
             (TxnStatus::RolledBack | TxnStatus::Forgotten, _, Some(index))
                 if self.secondaries[index].0.key == *key =>
             {
                 if self.secondaries[index].1.is_some() {
-                    self.check_missed_write(&|due, _| due == key, "the owning group lost", seq);
+                    self.check_missed_write(
+                        &|secondary, _| secondary == key,
+                        "the owning group lost",
+                        seq,
+                    );
                 }
                 self.secondaries.remove(index);
                 true
@@ -90,7 +98,8 @@ impl AtomicityChecker {
             _ => true,
         };
         if !is_atomic {
-            let message = format!("{} was committed without the other key of its transaction", key.text());
+            let message =
+                format!("{} was committed without the other key of its transaction", key.text());
             self.violation.get_or_insert((message.into(), [seq, seq]));
         }
     }

@@ -25,8 +25,8 @@ impl Keyed for KeyHistory {
 }
 
 impl KeyHistory {
-    fn at(&self, at: MvccTimestamp) -> Option<&Item> {
-        let last = self.items.iter().rev().find(|it| it.0 <= at).map(|it| &it.1);
+    fn visible_at(&self, visible_at: MvccTimestamp) -> Option<&Item> {
+        let last = self.items.iter().rev().find(|it| it.0 <= visible_at).map(|it| &it.1);
         last.filter(|it| it.value != Value::Tombstone)
     }
 }
@@ -56,20 +56,24 @@ impl SnapshotChecker {
             .items
             .push((at, item.clone()));
         let mut later_reads =
-            self.reads.iter_from(0).rev().take_while(|(.., latest)| *latest >= at);
-        if let Some((read, before, _)) = later_reads.find(|(it, ..)| it.at >= at && it.covers(key))
+            self.reads.iter_from(0).rev().take_while(|(.., max_read_ts)| *max_read_ts >= at);
+        if let Some((read, read_seq, _)) =
+            later_reads.find(|(it, ..)| it.read_ts >= at && it.covers(key))
         {
-            let (key, at, read) = (key.text(), at.to_duration(), read.at.to_duration());
+            let (key, at, read) = (key.text(), at.to_duration(), read.read_ts.to_duration());
             let message = format!("{key} was read as of {read}, and then written as of {at}");
-            self.violation.get_or_insert((message.into(), [*before, seq]));
+            self.violation.get_or_insert((message.into(), [*read_seq, seq]));
         }
     }
 
-    pub(super) fn read(&mut self, read: &Rc<SnapshotRead>, seq: u32) {
-        let key = &read.operation.key;
+    pub(super) fn check_read(&mut self, check_read: &Rc<SnapshotRead>, seq: u32) {
+        let key = &check_read.operation.key;
         let mismatch = |writes: &KeyHistory, found: Option<&Item>| {
-            let (key, at, expected) =
-                (writes.key.text(), read.at.to_duration(), writes.at(read.at));
+            let (key, at, expected) = (
+                writes.key.text(),
+                check_read.read_ts.to_duration(),
+                writes.visible_at(check_read.read_ts),
+            );
             (expected != found).then(|| {
                 format!(
                     "a read of {key} as of {at} returned {}, expected {}",
@@ -78,19 +82,23 @@ impl SnapshotChecker {
                 )
             })
         };
-        let violation = match &read.outcome {
+        let violation = match &check_read.outcome {
             Outcome::Found(item) => self.writes.get(key).and_then(|it| mismatch(it, Some(item))),
             Outcome::Absent => self.writes.get(key).and_then(|it| mismatch(it, None)),
             Outcome::Rows(rows) => {
-                let mut all = self.writes.by_text(key.text()).take_while(|it| read.covers(&it.key));
-                all.find_map(|it| mismatch(it, rows.get(&it.key)))
+                let mut scanned =
+                    self.writes.by_text(key.text()).take_while(|it| check_read.covers(&it.key));
+                scanned.find_map(|it| mismatch(it, rows.get(&it.key)))
             }
             _ => return,
         };
         if let Some(message) = violation {
             self.violation.get_or_insert((message.into(), [seq, seq]));
         }
-        let latest = self.reads.last().map_or(read.at, |(.., latest)| read.at.max(*latest));
-        self.reads.push((read.clone(), seq, latest));
+        let max_read_ts = self
+            .reads
+            .last()
+            .map_or(check_read.read_ts, |(.., max_read_ts)| check_read.read_ts.max(*max_read_ts));
+        self.reads.push((check_read.clone(), seq, max_read_ts));
     }
 }

@@ -17,15 +17,15 @@ impl ShardMetrics {
         (group, role, term): (GroupId, Role, Term),
         at: Time,
     ) {
-        let known = self.leaders.get(&group).copied();
+        let current_leader = self.leaders.get(&group).copied();
         if role == Role::Leader {
-            if known.is_none_or(|(last, _)| last < term) {
+            if current_leader.is_none_or(|(leader_term, _)| leader_term < term) {
                 self.leaders.insert(group, (term, node));
                 self.has_new_leader = true;
                 self.outages.end(group, at);
                 self.leader_moves += u64::from(self.pending_transfers.remove(&group) == Some(node));
             }
-        } else if known.is_some_and(|(_, leader)| leader == node) {
+        } else if current_leader.is_some_and(|(_, leader)| leader == node) {
             self.leaders.remove(&group);
             self.begin_outage(group, at);
         }
@@ -36,11 +36,11 @@ impl ShardMetrics {
         else {
             return;
         };
-        let known = self.configurations.get((status.epoch as usize).wrapping_sub(1));
-        let has = |key: &Key| {
-            known.is_some_and(|(_, known)| status.serving.contains_key(&known.shard(key)))
+        let config = self.configurations.get((status.epoch as usize).wrapping_sub(1));
+        let serves_key = |key: &Key| {
+            config.is_some_and(|(_, config)| status.serving.contains_key(&config.shard(key)))
         };
-        self.outages.begin(group, has, at);
+        self.outages.begin(group, serves_key, at);
     }
 
     /// A leader partitioned from its quorum or from all clients counts as absent.
@@ -51,8 +51,9 @@ impl ShardMetrics {
             let is_unreachable =
                 |node: &NodeId| node != leader && cluster.are_partitioned(*leader, *node);
             // A removed group serves until its shards have migrated.
-            let known = self.configurations.iter().rev().find_map(|(_, it)| it.group(*group));
-            let lacks_quorum = known.is_some_and(|it| {
+            let replica_group =
+                self.configurations.iter().rev().find_map(|(_, it)| it.group(*group));
+            let lacks_quorum = replica_group.is_some_and(|it| {
                 2 * it.machines.iter().filter(|it| is_unreachable(it)).count() >= it.machines.len()
             });
             let is_client = |it: &NodeId| matches!(cluster.config(*it), Some(Config::Client(_)));
@@ -79,8 +80,8 @@ impl ShardMetrics {
     }
 
     pub fn on_fault(&mut self, node: NodeId, fault: Fault, at: Time) {
-        let led = self.leaders.iter().filter(|(_, (_, leader))| *leader == node);
-        let led: Vec<GroupId> = led.map(|(group, _)| *group).collect();
+        let led_groups = self.leaders.iter().filter(|(_, (_, leader))| *leader == node);
+        let led_groups: Vec<GroupId> = led_groups.map(|(group, _)| *group).collect();
         match fault {
             Fault::Paused => self.paused.push(node),
             Fault::Resumed | Fault::Crashed | Fault::Halted => {
@@ -88,7 +89,7 @@ impl ShardMetrics {
             }
             _ => return,
         }
-        for group in led {
+        for group in led_groups {
             match fault {
                 Fault::Resumed => self.outages.end(group, at),
                 Fault::Paused => self.begin_outage(group, at),

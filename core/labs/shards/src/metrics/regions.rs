@@ -20,29 +20,29 @@ impl ShardMetrics {
             self.configurations.iter().filter(|(_, it)| predicate(&it.reason)).count() as u64
         };
         (
-            count(|reason| matches!(reason, ConfigChange::Split(..))),
-            count(|reason| matches!(reason, ConfigChange::Merge(..))),
+            count(|reason| matches!(reason, ConfigChange::Split { .. })),
+            count(|reason| matches!(reason, ConfigChange::Merge { .. })),
         )
     }
 
     #[must_use]
     pub fn replica_moves(&self) -> u64 {
-        let all = self.configurations.iter();
-        all.filter(|(_, it)| matches!(it.reason, ConfigChange::MoveReplica(..))).count() as u64
+        let configs = self.configurations.iter();
+        configs.filter(|(_, it)| matches!(it.reason, ConfigChange::MoveReplica(..))).count() as u64
     }
 
     #[must_use]
     pub fn recent_ops(&self, now: Time) -> BTreeMap<ShardId, u64> {
-        let mut all = BTreeMap::new();
-        for (shard, it) in self.heat.since(Time(now.0.saturating_sub(RECENT_WINDOW.0))) {
-            *all.entry(*shard).or_default() += u64::from(it.reads + it.writes);
+        let mut ops_by_shard = BTreeMap::new();
+        for (shard, cell) in self.heat.since(Time(now.0.saturating_sub(RECENT_WINDOW.0))) {
+            *ops_by_shard.entry(*shard).or_default() += u64::from(cell.reads + cell.writes);
         }
-        all
+        ops_by_shard
     }
 
     #[must_use]
     pub fn by_range(&self) -> bool {
-        self.latest_config().is_some_and(|last| last.regions.is_some())
+        self.latest_config().is_some_and(|config| config.regions.is_some())
     }
 
     #[must_use]
@@ -52,57 +52,62 @@ impl ShardMetrics {
 
     /// True if the group serves the region's parent because it has not adopted the split.
     pub(super) fn serves_before_split(&self, group: &GroupStatus, shard: ShardId) -> bool {
-        let table = self.latest_config().and_then(|last| last.regions.as_ref());
-        let Some((first, _)) = table.and_then(|table| table.bounds(shard)) else { return false };
-        let known = self.configurations.get((group.epoch as usize).wrapping_sub(1));
-        let region = known.and_then(|(_, it)| Some(it.regions.as_ref()?.region(first)));
+        let table = self.latest_config().and_then(|config| config.regions.as_ref());
+        let Some((start_key, _)) = table.and_then(|table| table.bounds(shard)) else {
+            return false;
+        };
+        let config = self.configurations.get((group.epoch as usize).wrapping_sub(1));
+        let region = config.and_then(|(_, it)| Some(it.regions.as_ref()?.region(start_key)));
         region.is_some_and(|region| group.serving.contains_key(&region))
     }
 
     /// True if a migrated key has since returned to the source, possibly in another region or as
     /// part of a later outgoing shard.
     pub(super) fn has_reacquired(&self, outgoing: &OutgoingShard, key: &Key) -> bool {
-        let shard_at = |number: u32| {
-            let known = self.configurations.get((number as usize).checked_sub(1)?);
-            known.map(|(_, it)| it.shard(key))
+        let shard_at = |epoch: u32| {
+            let config = self.configurations.get((epoch as usize).checked_sub(1)?);
+            config.map(|(_, it)| it.shard(key))
         };
-        let is_retained = |it: &MigrationRecord| {
-            let is_outgoing = it.stopped_at.is_some() && it.deleted_at.is_none();
-            is_outgoing && it.from == outgoing.from && shard_at(it.epoch) == Some(it.shard)
+        let is_retained = |migration: &MigrationRecord| {
+            let is_outgoing =
+                migration.source_stopped_at.is_some() && migration.deleted_at.is_none();
+            is_outgoing
+                && migration.from == outgoing.from
+                && shard_at(migration.epoch) == Some(migration.shard)
         };
         let status = self.groups.get(&outgoing.from);
         status.is_some_and(|it| {
             shard_at(it.epoch).is_some_and(|shard| it.serving.contains_key(&shard))
-        }) || self.moves.iter().any(|it| it.epoch > outgoing.epoch && is_retained(it))
+        }) || self.migrations.iter().any(|it| it.epoch > outgoing.epoch && is_retained(it))
     }
 
     /// A miss carries no key, so it counts towards the region's start key.
     pub(super) fn record_key_access(&mut self, shard: ShardId, outcome: &Outcome, at: Time) {
-        let Some(regions) = self.latest_config().and_then(|last| last.regions.as_ref()) else {
+        let Some(regions) = self.latest_config().and_then(|config| config.regions.as_ref()) else {
             return;
         };
-        let (key, writes, bytes) = match outcome {
+        let (key, is_write, bytes) = match outcome {
             Outcome::Written(item) => (item.key.text().into(), true, item.bytes()),
             Outcome::Found(item) => (item.key.text().into(), false, item.bytes()),
             Outcome::Rows(rows) => (rows.from.text().into(), false, rows.bytes()),
             _ => match regions.bounds(shard) {
-                Some((first, _)) => (first.clone(), false, 0),
+                Some((start_key, _)) => (start_key.clone(), false, 0),
                 None => return,
             },
         };
-        self.key_heat.record_access(at, key, writes, bytes);
+        self.key_heat.record_access(at, key, is_write, bytes);
     }
 
     /// Recent load of the busiest group relative to the mean, in millionths.
     #[must_use]
     pub fn group_load(&self, now: Time) -> i64 {
         let recent_ops = self.recent_ops(now);
-        let Some(last) = self.latest_config() else { return 0 };
+        let Some(config) = self.latest_config() else { return 0 };
         let load = |group: GroupId| {
-            let owned = recent_ops.iter().filter(|(shard, _)| last.owner(**shard) == Some(group));
+            let owned = recent_ops.iter().filter(|(shard, _)| config.owner(**shard) == Some(group));
             owned.map(|(_, load)| load).sum::<u64>()
         };
-        let loads: Vec<u64> = last.groups.iter().map(|group| load(group.id)).collect();
+        let loads: Vec<u64> = config.groups.iter().map(|group| load(group.id)).collect();
         imbalance(&loads).0
     }
 }
@@ -120,22 +125,26 @@ mod tests {
 
     /// A region moves from g1 to g2 and splits; its right half moves back.
     fn returned_half() -> ShardMetrics {
-        let (one, other) = (Some(GroupId(1)), Some(GroupId(2)));
+        let (g1, g2) = (Some(GroupId(1)), Some(GroupId(2)));
         let whole = RegionTable::evenly_split(Vec::new(), 1);
         let split = whole.split("m", ShardId(1)).expect("key should not be a boundary yet").0;
         let (old, new) = (ShardId(0), ShardId(1));
         let steps: [(ConfigChange, &[Option<GroupId>], &RegionTable); 4] = [
-            (ConfigChange::Initial, &[one], &whole),
-            (ConfigChange::Move(old, GroupId(2)), &[other], &whole),
-            (ConfigChange::Split(old, new, SplitCause::Manual), &[other, other], &split),
-            (ConfigChange::Move(new, GroupId(1)), &[other, one], &split),
+            (ConfigChange::Initial, &[g1], &whole),
+            (ConfigChange::Move(old, GroupId(2)), &[g2], &whole),
+            (
+                ConfigChange::Split { left: old, right: new, cause: SplitCause::Manual },
+                &[g2, g2],
+                &split,
+            ),
+            (ConfigChange::Move(new, GroupId(1)), &[g2, g1], &split),
         ];
         let mut metrics = ShardMetrics::default();
-        for (number, (reason, owners, table)) in (1..).zip(steps) {
+        for (epoch, (reason, owners, table)) in (1..).zip(steps) {
             let (owners, groups) = (Rc::from(owners), Rc::default());
             let regions = Some(Rc::new(table.clone()));
             let next = Configuration {
-                epoch: number,
+                epoch: epoch,
                 reason,
                 owners,
                 groups,
@@ -154,8 +163,8 @@ mod tests {
         let metrics = returned_half();
         let (from, to, data) = (GroupId(1), GroupId(2), Rc::default());
         let outgoing = OutgoingShard { shard: ShardId(0), epoch: 2, from, to, data };
-        let has = |key| metrics.has_reacquired(&outgoing, &Key::new(key));
-        assert_eq!((has("a"), has("x")), (false, true));
+        let is_reacquired = |key| metrics.has_reacquired(&outgoing, &Key::new(key));
+        assert_eq!((is_reacquired("a"), is_reacquired("x")), (false, true));
     }
 
     #[test]

@@ -50,7 +50,7 @@ pub type BalanceResult<R, S> = Result<(BalanceStep<R, S>, LoadStats), NoMove>;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct BalanceRules {
     /// Tolerated excess over the mean, in percent.
-    pub threshold: u64,
+    pub threshold_percent: u64,
     /// The target must end up more than this below the source's previous load.
     pub min_gain: u64,
 }
@@ -58,9 +58,9 @@ pub struct BalanceRules {
 type Loads<S> = BTreeMap<S, u64>;
 
 fn load_stats<S: Ord>(loads: &Loads<S>) -> LoadStats {
-    let all = || loads.values().copied();
-    let (max, min) = (all().max().unwrap_or(0), all().min().unwrap_or(0));
-    LoadStats { max, mean: all().sum::<u64>() / (loads.len() as u64).max(1), min }
+    let values = || loads.values().copied();
+    let (max, min) = (values().max().unwrap_or(0), values().min().unwrap_or(0));
+    LoadStats { max, mean: values().sum::<u64>() / (loads.len() as u64).max(1), min }
 }
 
 pub fn balance<R: Copy + Ord, S: Copy + Ord>(
@@ -88,15 +88,15 @@ pub fn balance_where<R: Copy + Ord, S: Copy + Ord>(
             *sum += load;
         }
     };
-    for it in regions {
-        add(&mut owned, &it.owner, it.load);
-        for store in it.followers.iter().chain([&it.owner]) {
-            add(&mut replicated, store, it.replica_load);
+    for region in regions {
+        add(&mut owned, &region.owner, region.load);
+        for store in region.followers.iter().chain([&region.owner]) {
+            add(&mut replicated, store, region.replica_load);
         }
     }
-    let first = shed_load(regions, &owned, (rules, allow_move), true);
-    match first {
-        Ok(_) => first,
+    let owner_result = shed_load(regions, &owned, (rules, allow_move), true);
+    match owner_result {
+        Ok(_) => owner_result,
         // Owner load cannot be improved, so try replica load.
         Err(reason) => shed_load(regions, &replicated, (rules, allow_move), false).or(Err(reason)),
     }
@@ -136,24 +136,24 @@ fn shed_load<R: Copy + Ord, S: Copy + Ord>(
     regions: &[RegionLoad<R, S>],
     loads: &Loads<S>,
     (rules, allow_move): (&BalanceRules, &dyn Fn(BalanceStep<R, S>) -> bool),
-    owners: bool,
+    balance_owners: bool,
 ) -> BalanceResult<R, S> {
     let stats = load_stats(loads);
-    let is_even = stats.max * 100 <= stats.mean * (100 + rules.threshold);
+    let is_balanced = stats.max * 100 <= stats.mean * (100 + rules.threshold_percent);
     let fullest = loads.iter().find(|(_, load)| **load == stats.max);
-    let Some((from, max)) = fullest.filter(|_| !is_even) else {
+    let Some((from, max)) = fullest.filter(|_| !is_balanced) else {
         return Err(NoMove::Balanced(stats));
     };
     let mut best = None;
     for region in regions {
-        let (on_source, load) = match owners {
+        let (on_source, load) = match balance_owners {
             true => (region.owner == *from, region.load),
             false => (region.followers.contains(from), region.replica_load),
         };
         for (to, target_load) in loads.iter().filter(|_| on_source && load > 0) {
             let on_target = *to == region.owner || region.followers.contains(to);
             let step = BalanceStep { region: region.id, from: *from, to: *to, moves_data: true };
-            let is_allowed = if on_target { owners } else { allow_move(step) };
+            let is_allowed = if on_target { balance_owners } else { allow_move(step) };
             if !is_allowed || target_load + load + rules.min_gain >= *max {
                 continue;
             }

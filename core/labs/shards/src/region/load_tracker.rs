@@ -25,7 +25,7 @@ impl LoadTracker {
     }
 
     /// Closes elapsed seconds. Sampling runs while the rate is at least `threshold`.
-    pub fn roll(&mut self, now: Time, threshold: u64) {
+    pub fn advance_to(&mut self, now: Time, threshold: u64) {
         while now.since(self.since) >= SECOND {
             self.history.rotate_right(1);
             self.history[0] = Some(core::mem::take(&mut self.count));
@@ -43,7 +43,7 @@ impl LoadTracker {
     }
 
     pub fn record(&mut self, key: &Rc<str>, now: Time, threshold: u64, rng: &mut Rng) {
-        self.roll(now, threshold);
+        self.advance_to(now, threshold);
         self.count += 1;
         if let Some((_, sample)) = &mut self.sample {
             sample.record(key, rng);
@@ -53,9 +53,9 @@ impl LoadTracker {
     /// Recent mean and peak operations per second; `None` during the first second.
     #[must_use]
     pub fn rate(&self) -> Option<(u64, u64)> {
-        let known = || self.history.iter().flatten();
-        let peak = known().max()?;
-        Some((known().sum::<u64>() / known().count().max(1) as u64, *peak))
+        let counts = || self.history.iter().flatten();
+        let peak = counts().max()?;
+        Some((counts().sum::<u64>() / counts().count().max(1) as u64, *peak))
     }
 
     #[must_use]
@@ -75,24 +75,24 @@ mod tests {
     fn hot_region_yields_split_key() {
         let (mut tracker, mut rng) = (LoadTracker::new(Time(0)), Rng::derive(1, 1));
         let keys: [Rc<str>; 4] = ["a", "b", "c", "d"].map(Rc::from);
-        let mut work = |tracker: &mut LoadTracker, from: u64, upto: u64| {
-            for at in from * 100..upto * 100 {
+        let mut send_requests = |tracker: &mut LoadTracker, start_second: u64, end_second: u64| {
+            for tick in start_second * 100..end_second * 100 {
                 let key = &keys[rng.below(4) as usize];
-                tracker.record(key, Time(at * 10_000), 100, &mut rng.clone());
+                tracker.record(key, Time(tick * 10_000), 100, &mut rng.clone());
                 rng.next_u64();
             }
         };
-        work(&mut tracker, 0, 1);
+        send_requests(&mut tracker, 0, 1);
         assert_eq!(tracker.rate(), None);
-        work(&mut tracker, 1, 3);
+        send_requests(&mut tracker, 1, 3);
         assert_eq!(
             (tracker.rate(), tracker.split_decision(Time(2_900_000))),
             (Some((100, 100)), SplitDecision::InsufficientData)
         );
-        work(&mut tracker, 3, 5);
+        send_requests(&mut tracker, 3, 5);
         assert_eq!(tracker.split_decision(Time(5_000_000)), SplitDecision::SplitAt("c".into()));
         // After a long idle period.
-        tracker.roll(Time(60_000_000), 100);
+        tracker.advance_to(Time(60_000_000), 100);
         assert_eq!(
             (tracker.rate(), tracker.split_decision(Time(60_000_000))),
             (Some((0, 0)), SplitDecision::InsufficientData)

@@ -8,7 +8,7 @@
 //! which reuses the separately tested split and migration protocols.
 
 use super::balance::{BalanceRules, BalanceStep, LoadStats, NoMove, RegionLoad, balance_where};
-use super::plan::{HoldReason, ShardSummary, THRESHOLD};
+use super::plan::{HoldReason, IMBALANCE_THRESHOLD_PERCENT, ShardSummary};
 use crate::configuration::{Configuration, ReplicaGroup};
 use crate::controller::{Controller, ControllerCommand, GroupSelector, MAX_GROUPS};
 use alloc::vec::Vec;
@@ -65,13 +65,14 @@ pub fn next_action(
     shards: &[ShardSummary],
     health: &NodeHealth<'_>,
 ) -> Option<PlacementAction> {
-    let config = controller.last()?;
+    let config = controller.latest_config()?;
     if let Some(command) = config.groups.iter().find_map(|group| repair(config, group, health)) {
         return Some(PlacementAction::Command(command));
     }
-    let drains = || config.groups.iter().filter_map(|group| drain(config, group, health));
-    if let Some(next) = drains().find(|next| !matches!(next, PlacementAction::Hold(_))) {
-        return Some(next);
+    let drain_actions = || config.groups.iter().filter_map(|group| drain(config, group, health));
+    if let Some(action) = drain_actions().find(|action| !matches!(action, PlacementAction::Hold(_)))
+    {
+        return Some(action);
     }
     let all_reported =
         shards.len() == config.shards().count() && shards.iter().all(|it| it.report.load.is_some());
@@ -79,11 +80,11 @@ pub fn next_action(
         return None;
     }
     let shards_of = |group: GroupId| shards.iter().filter(move |it| it.group == group);
-    let second = config.groups.iter().find_map(|group| shards_of(group.id).nth(1));
+    let surplus_shard = config.groups.iter().find_map(|group| shards_of(group.id).nth(1));
     let empty = config.groups.iter().find(|group| shards_of(group.id).next().is_none());
-    let command = match (second, empty) {
-        (Some(it), Some(empty)) if (health.leader)(empty.id).is_some() => {
-            Some(ControllerCommand::Move(it.report.shard, empty.id))
+    let command = match (surplus_shard, empty) {
+        (Some(surplus), Some(empty)) if (health.leader)(empty.id).is_some() => {
+            Some(ControllerCommand::Move(surplus.report.shard, empty.id))
         }
         (_, Some(empty)) => Some(ControllerCommand::Leave(GroupSelector::Group(empty.id))),
         (Some(_), None) => add_group(controller, config, health.live),
@@ -95,8 +96,8 @@ pub fn next_action(
     if let Some(command) = config.groups.iter().find_map(|group| diversify(config, group, health)) {
         return Some(PlacementAction::Command(command));
     }
-    if let Some(crowded) = drains().next() {
-        return Some(crowded);
+    if let Some(blocked_drain) = drain_actions().next() {
+        return Some(blocked_drain);
     }
     balance_nodes(config, health, &|group| {
         shards_of(group).filter_map(|it| it.report.load).map(|it| it.0).sum()
@@ -191,10 +192,10 @@ fn add_group(
         let is_live = |group: &ReplicaGroup| group.machines.iter().all(|it| live.contains(it));
         config.group(*id).is_none() && controller.group(*id).is_none_or(is_live)
     };
-    let which = GroupSelector::Group((1..=MAX_GROUPS as u32).map(GroupId).find(is_free)?);
+    let selector = GroupSelector::Group((1..=MAX_GROUPS as u32).map(GroupId).find(is_free)?);
     let replicas = config.groups.first()?.machines.len();
     (live.len() >= replicas).then(|| ControllerCommand::Join {
-        selector: which,
+        selector: selector,
         capacity: 100,
         replicas: replicas as u32,
         machines: live.into(),
@@ -218,26 +219,26 @@ fn balance_nodes(
             |group: &ReplicaGroup, to| zones.colocation_after_move(&group.machines, from, to);
         config.group(region).is_some_and(|group| colocation(group, to) <= colocation(group, from))
     };
-    let mut is_even = true;
-    for of_leaders in [true, false] {
+    let mut is_balanced = true;
+    for balance_leaders in [true, false] {
         let region = |group: &ReplicaGroup| {
             let (id, owner) = (group.id, (health.leader)(group.id)?);
-            let others = group.machines.iter().copied().filter(|it| *it != owner).collect();
-            let (load, shared) = if of_leaders { (load(id), 0) } else { (0, load(id)) };
-            Some(RegionLoad { id, load, replica_load: shared, owner, followers: others })
+            let followers = group.machines.iter().copied().filter(|it| *it != owner).collect();
+            let (load, replica_load) = if balance_leaders { (load(id), 0) } else { (0, load(id)) };
+            Some(RegionLoad { id, load, replica_load: replica_load, owner, followers: followers })
         };
         let regions: Vec<_> = config.groups.iter().map(region).collect::<Option<_>>()?;
-        let all: u64 = regions
+        let total_load: u64 = regions
             .iter()
             .map(|it| it.load + it.replica_load * (it.followers.len() as u64 + 1))
             .sum();
-        let mean = all / machines.len().max(1) as u64;
+        let mean = total_load / machines.len().max(1) as u64;
         // Ignore imbalance within sampling noise.
         let min_gain = (mean / 4).max(2 * mean.isqrt());
         match balance_where(
             &regions,
             &machines,
-            &BalanceRules { threshold: THRESHOLD, min_gain },
+            &BalanceRules { threshold_percent: IMBALANCE_THRESHOLD_PERCENT, min_gain },
             &keeps_diversity,
         ) {
             Ok((step, stats)) if step.moves_data => {
@@ -250,8 +251,8 @@ fn balance_nodes(
             Ok((step, stats)) => {
                 return Some(PlacementAction::TransferLeader(step, MoveCause::Load(stats)));
             }
-            Err(reason) => is_even &= matches!(reason, NoMove::Balanced(_)),
+            Err(reason) => is_balanced &= matches!(reason, NoMove::Balanced(_)),
         }
     }
-    Some(PlacementAction::Hold(HoldReason::NodeBalance(is_even)))
+    Some(PlacementAction::Hold(HoldReason::NodeBalance { is_balanced }))
 }

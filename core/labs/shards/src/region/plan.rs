@@ -42,7 +42,7 @@ pub struct PlannerPolicy {
 }
 
 /// Tolerated excess over the mean load, in percent.
-pub(super) const THRESHOLD: u64 = 20;
+pub(super) const IMBALANCE_THRESHOLD_PERCENT: u64 = 20;
 
 /// After this long without changes, a move needs a larger gain.
 const STABLE_AFTER: Duration = Duration::seconds(5);
@@ -59,7 +59,7 @@ pub enum SplitCause {
     Load(u64),
 }
 
-tagged!(SplitCause { 0 Manual, 1 Size(a), 2 Load(a) });
+tagged!(SplitCause { 0 Manual, 1 Size(payload), 2 Load(payload) });
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ShardReport {
@@ -83,8 +83,8 @@ pub struct GroupReport {
 impl Hash for GroupReport {
     fn hash<H: Hasher>(&self, state: &mut H) {
         (self.group, self.epoch, self.is_settled).hash(state);
-        for it in &self.shards {
-            (it.shard, it.bytes, it.load, &it.size_split_key).hash(state);
+        for report in &self.shards {
+            (report.shard, report.bytes, report.load, &report.size_split_key).hash(state);
         }
     }
 }
@@ -104,12 +104,14 @@ pub enum HoldReason {
     Balanced,
     NoImprovement,
     /// Nodes are balanced, or else no move would help.
-    NodeBalance(bool),
+    NodeBalance {
+        is_balanced: bool,
+    },
     /// No node can take this group's replica.
     DrainBlocked(GroupId),
 }
 
-tagged!(HoldReason { 0 Unsplittable(a, b), 1 MergeBlocked(a), 2 Balanced, 3 NoImprovement, 4 NodeBalance(a), 5 DrainBlocked(a) });
+tagged!(HoldReason { 0 Unsplittable(a, b), 1 MergeBlocked(payload), 2 Balanced, 3 NoImprovement, 4 NodeBalance { is_balanced }, 5 DrainBlocked(payload) });
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RebalancePlan {
@@ -147,18 +149,23 @@ pub fn plan(
 }
 
 fn plan_splits(shards: &[ShardSummary], limits: &RegionLimits, plan: &mut RebalancePlan) {
-    for it in shards {
-        let load = it.report.load.map_or(0, |(mean, _)| mean);
-        match (&it.report.size_split_key, &it.report.load_split) {
+    for shard in shards {
+        let load = shard.report.load.map_or(0, |(mean, _)| mean);
+        match (&shard.report.size_split_key, &shard.report.load_split) {
             (Some(key), _) => {
-                plan.commands
-                    .push(ControllerCommand::Split(key.clone(), SplitCause::Size(it.report.bytes)));
+                plan.commands.push(ControllerCommand::Split {
+                    key: key.clone(),
+                    cause: SplitCause::Size(shard.report.bytes),
+                });
             }
             (None, SplitDecision::SplitAt(key)) if load >= limits.split_load => {
-                plan.commands.push(ControllerCommand::Split(key.clone(), SplitCause::Load(load)));
+                plan.commands.push(ControllerCommand::Split {
+                    key: key.clone(),
+                    cause: SplitCause::Load(load),
+                });
             }
             (None, SplitDecision::NoSplit(reason)) => {
-                plan.hold_reasons.push(HoldReason::Unsplittable(it.report.shard, *reason));
+                plan.hold_reasons.push(HoldReason::Unsplittable(shard.report.shard, *reason));
             }
             (None, SplitDecision::InsufficientData | SplitDecision::SplitAt(_)) => {}
         }
@@ -175,32 +182,37 @@ fn plan_merge(
     plan: &mut RebalancePlan,
 ) {
     // Under high load, keep regions small enough to be useful for balancing.
-    let all: u64 = shards.iter().map(|it| it.stats.load).sum();
-    let share = all / (config.groups.len() as u64).max(1) / 2;
-    let load =
-        if all < limits.split_load { limits.split_load } else { limits.split_load.min(share) };
+    let total_load: u64 = shards.iter().map(|it| it.stats.load).sum();
+    let half_group_load = total_load / (config.groups.len() as u64).max(1) / 2;
+    let load = if total_load < limits.split_load {
+        limits.split_load
+    } else {
+        limits.split_load.min(half_group_load)
+    };
     let limits = &RegionLimits { split_load: load, ..*limits };
     let mut colocation = None;
     for pair in shards.windows(2) {
-        let [one, other] = pair else { continue };
-        if one.report.load.is_none() || other.report.load.is_none() {
+        let [left_summary, right_summary] = pair else { continue };
+        if left_summary.report.load.is_none() || right_summary.report.load.is_none() {
             continue;
         }
-        let (left, right) = (one.report.shard, other.report.shard);
-        match check_merge(&one.stats, &other.stats, limits) {
+        let (left, right) = (left_summary.report.shard, right_summary.report.shard);
+        match check_merge(&left_summary.stats, &right_summary.stats, limits) {
             Err(MergeBlocker::Large) => {}
             Err(reason) if plan.hold_reasons.contains(&HoldReason::MergeBlocked(reason)) => {}
             Err(reason) => plan.hold_reasons.push(HoldReason::MergeBlocked(reason)),
-            Ok(()) if one.group == other.group => {
-                let first = config.regions.as_ref().and_then(|table| table.bounds(right));
-                plan.commands.extend(first.map(|(key, _)| ControllerCommand::Merge(key.clone())));
+            Ok(()) if left_summary.group == right_summary.group => {
+                let bounds = config.regions.as_ref().and_then(|table| table.bounds(right));
+                plan.commands.extend(bounds.map(|(key, _)| ControllerCommand::Merge(key.clone())));
                 return;
             }
             Ok(()) => {
-                colocation.get_or_insert(match one.stats.bytes < other.stats.bytes {
-                    true => ControllerCommand::Colocate(left, other.group),
-                    false => ControllerCommand::Colocate(right, one.group),
-                });
+                colocation.get_or_insert(
+                    match left_summary.stats.bytes < right_summary.stats.bytes {
+                        true => ControllerCommand::Colocate(left, right_summary.group),
+                        false => ControllerCommand::Colocate(right, left_summary.group),
+                    },
+                );
             }
         }
     }
@@ -222,13 +234,13 @@ fn plan_balance(
     }
     let regions: Vec<_> = shards
         .iter()
-        .map(|it| {
+        .map(|shard| {
             let load = match policy.balance {
-                BalanceMode::Load => it.report.load.map_or(0, |(mean, _)| mean),
-                BalanceMode::Size => it.report.bytes,
+                BalanceMode::Load => shard.report.load.map_or(0, |(mean, _)| mean),
+                BalanceMode::Size => shard.report.bytes,
                 BalanceMode::Count | BalanceMode::Off | BalanceMode::GroupPerShard => 1,
             };
-            let (id, owner) = (it.report.shard, it.group);
+            let (id, owner) = (shard.report.shard, shard.group);
             balance::RegionLoad { id, load, replica_load: 0, owner, followers: Vec::new() }
         })
         .collect();
@@ -238,19 +250,21 @@ fn plan_balance(
         let steps =
             balance::size_round(&regions, &groups, SIZE_GAP_REGIONS * policy.limits.split_bytes);
         plan.hold_reasons.extend(steps.is_empty().then_some(HoldReason::Balanced));
-        return plan.commands.extend(
-            steps
-                .iter()
-                .map(|(step, sizes)| ControllerCommand::BalanceSize(step.region, step.to, *sizes)),
-        );
+        return plan.commands.extend(steps.iter().map(|(step, sizes)| {
+            ControllerCommand::BalanceSize { shard: step.region, to: step.to, group_bytes: *sizes }
+        }));
     }
-    let all: u64 = regions.iter().map(|it| it.load).sum();
+    let total_load: u64 = regions.iter().map(|it| it.load).sum();
     // Ignore sampling noise. Longer observation sees larger outliers.
-    let mean = all / groups.len().max(1) as u64;
+    let mean = total_load / groups.len().max(1) as u64;
     let is_stable = shards.iter().all(|it| it.stats.since_change > STABLE_AFTER);
     let noise = if is_stable { 3 * mean.isqrt() } else { 0 };
     let min_gain = if policy.balance == BalanceMode::Load { (mean / 10).max(noise) } else { 0 };
-    match balance(&regions, &groups, &BalanceRules { threshold: THRESHOLD, min_gain }) {
+    match balance(
+        &regions,
+        &groups,
+        &BalanceRules { threshold_percent: IMBALANCE_THRESHOLD_PERCENT, min_gain },
+    ) {
         Ok((step, stats)) => {
             plan.commands.push(ControllerCommand::BalanceLoad(step.region, step.to, stats));
         }
@@ -272,7 +286,7 @@ mod tests {
     use shardlab_base::Duration;
 
     /// Two groups and one region per owner, split at "b" and "c".
-    fn store(owners: &[u32]) -> Configuration {
+    fn config_with_owners(owners: &[u32]) -> Configuration {
         let group = |id| ReplicaGroup {
             id: GroupId(id),
             capacity: 100,
@@ -290,7 +304,7 @@ mod tests {
         }
     }
 
-    fn cold(group: u32, shard: u16, load: Option<(u64, u64)>) -> ShardSummary {
+    fn cold_shard(group: u32, shard: u16, load: Option<(u64, u64)>) -> ShardSummary {
         let (shard, load_split, size_split_key) =
             (ShardId(shard), SplitDecision::InsufficientData, None);
         let report = ShardReport { shard, bytes: 10, load, load_split, size_split_key };
@@ -304,30 +318,43 @@ mod tests {
         merge_bytes: 100,
         cooldown: Duration::seconds(3),
     };
-    const COUNTED: Option<(u64, u64)> = Some((0, 0));
+    const MEASURED_IDLE: Option<(u64, u64)> = Some((0, 0));
 
     #[test]
     fn colocated_region_is_not_rebalanced() {
         let policy = PlannerPolicy { limits: LIMITS, balance: BalanceMode::Count };
-        let config = store(&[1, 1]);
-        let new = plan(&config, &[cold(1, 0, COUNTED), cold(1, 1, None)], &policy);
-        assert_eq!(new, RebalancePlan::default());
-        let old = plan(&config, &[cold(1, 0, COUNTED), cold(1, 1, COUNTED)], &policy);
-        assert_eq!(old.commands, [ControllerCommand::Merge("b".into())]);
+        let config = config_with_owners(&[1, 1]);
+        let unmeasured =
+            plan(&config, &[cold_shard(1, 0, MEASURED_IDLE), cold_shard(1, 1, None)], &policy);
+        assert_eq!(unmeasured, RebalancePlan::default());
+        let measured = plan(
+            &config,
+            &[cold_shard(1, 0, MEASURED_IDLE), cold_shard(1, 1, MEASURED_IDLE)],
+            &policy,
+        );
+        assert_eq!(measured.commands, [ControllerCommand::Merge("b".into())]);
     }
 
     #[test]
     fn region_does_not_oscillate_between_neighbours() {
         let policy = PlannerPolicy { limits: LIMITS, balance: BalanceMode::Off };
-        let config = store(&[1, 2, 2]);
+        let config = config_with_owners(&[1, 2, 2]);
         let commands = |loads: [Option<(u64, u64)>; 3]| {
-            let shards = [cold(1, 0, loads[0]), cold(2, 1, loads[1]), cold(2, 2, loads[2])];
+            let shards = [
+                cold_shard(1, 0, loads[0]),
+                cold_shard(2, 1, loads[1]),
+                cold_shard(2, 2, loads[2]),
+            ];
             plan(&config, &shards, &policy).commands
         };
-        assert_eq!(commands([COUNTED; 3]), [ControllerCommand::Merge("c".into())]);
-        assert_eq!(commands([COUNTED, COUNTED, None]), []);
-        let config = store(&[1, 2]);
-        let apart = plan(&config, &[cold(1, 0, COUNTED), cold(2, 1, COUNTED)], &policy);
-        assert_eq!(apart.commands, [ControllerCommand::Colocate(ShardId(1), GroupId(1))]);
+        assert_eq!(commands([MEASURED_IDLE; 3]), [ControllerCommand::Merge("c".into())]);
+        assert_eq!(commands([MEASURED_IDLE, MEASURED_IDLE, None]), []);
+        let config = config_with_owners(&[1, 2]);
+        let across_groups = plan(
+            &config,
+            &[cold_shard(1, 0, MEASURED_IDLE), cold_shard(2, 1, MEASURED_IDLE)],
+            &policy,
+        );
+        assert_eq!(across_groups.commands, [ControllerCommand::Colocate(ShardId(1), GroupId(1))]);
     }
 }

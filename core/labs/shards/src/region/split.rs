@@ -64,13 +64,13 @@ pub enum SplitDecision<K> {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SplitFinder<K> {
-    keys: Vec<Candidate<K>>,
+    candidates: Vec<Candidate<K>>,
     count: u64,
 }
 
 impl<K> Default for SplitFinder<K> {
     fn default() -> Self {
-        Self { keys: Vec::new(), count: 0 }
+        Self { candidates: Vec::new(), count: 0 }
     }
 }
 
@@ -79,14 +79,14 @@ impl<K: Ord + Clone> SplitFinder<K> {
     pub fn record(&mut self, key: &K, rng: &mut Rng) {
         self.count += 1;
         let new = || Candidate { key: key.clone(), left: 0, equal: 0, right: 0 };
-        if self.keys.len() < SAMPLE_SIZE {
-            return self.keys.push(new());
+        if self.candidates.len() < SAMPLE_SIZE {
+            return self.candidates.push(new());
         }
-        if let Some(old) = self.keys.get_mut(rng.below(self.count) as usize) {
+        if let Some(old) = self.candidates.get_mut(rng.below(self.count) as usize) {
             *old = new();
             return;
         }
-        for candidate in &mut self.keys {
+        for candidate in &mut self.candidates {
             match key.cmp(&candidate.key) {
                 core::cmp::Ordering::Less => candidate.left += 1,
                 core::cmp::Ordering::Equal => candidate.equal += 1,
@@ -97,11 +97,11 @@ impl<K: Ord + Clone> SplitFinder<K> {
 
     #[must_use]
     pub fn decision(&self) -> SplitDecision<K> {
-        let ready = || self.keys.iter().filter(|it| it.count() >= MIN_OBSERVATIONS);
-        if ready().next().is_none() {
+        let eligible = || self.candidates.iter().filter(|it| it.count() >= MIN_OBSERVATIONS);
+        if eligible().next().is_none() {
             return SplitDecision::InsufficientData;
         }
-        let balanced = ready().filter(|it| it.imbalance() < MAX_IMBALANCE_PERCENT);
+        let balanced = eligible().filter(|it| it.imbalance() < MAX_IMBALANCE_PERCENT);
         match balanced.min_by_key(|it| it.imbalance()) {
             Some(best) => SplitDecision::SplitAt(best.key.clone()),
             None => SplitDecision::NoSplit(NoSplitReason {
@@ -112,14 +112,15 @@ impl<K: Ord + Clone> SplitFinder<K> {
     }
 
     fn hot_key(&self) -> bool {
-        let same = |it: &Candidate<K>| self.keys.iter().filter(|other| other.key == it.key).count();
-        let max_count = self.keys.iter().map(same).max().unwrap_or(0) as u64;
-        max_count * 100 >= HOT_KEY_PERCENT * self.keys.len() as u64
+        let occurrences =
+            |it: &Candidate<K>| self.candidates.iter().filter(|other| other.key == it.key).count();
+        let max_count = self.candidates.iter().map(occurrences).max().unwrap_or(0) as u64;
+        max_count * 100 >= HOT_KEY_PERCENT * self.candidates.len() as u64
     }
 
     fn sequential(&self) -> bool {
-        let left: u64 = self.keys.iter().map(|it| it.left).sum();
-        let right: u64 = self.keys.iter().map(|it| it.right).sum();
+        let left: u64 = self.candidates.iter().map(|it| it.left).sum();
+        let right: u64 = self.candidates.iter().map(|it| it.right).sum();
         left.max(right) * 100 > SEQUENTIAL_PERCENT * (left + right)
     }
 }
@@ -127,14 +128,14 @@ impl<K: Ord + Clone> SplitFinder<K> {
 /// The first key past half of the bytes; `sizes` is in key order. `None` if within `limit` or there
 /// is only one key.
 pub fn split_key_by_size<K: Clone>(sizes: &[(K, u64)], limit: u64) -> Option<K> {
-    let all: u64 = sizes.iter().map(|(_, bytes)| bytes).sum();
-    if all <= limit {
+    let total_bytes: u64 = sizes.iter().map(|(_, bytes)| bytes).sum();
+    if total_bytes <= limit {
         return None;
     }
-    let mut before = 0;
+    let mut prefix_bytes = 0;
     let mut past_half = sizes.iter().skip(1).zip(sizes).filter(|(_, (_, bytes))| {
-        before += bytes;
-        before * 2 >= all
+        prefix_bytes += bytes;
+        prefix_bytes * 2 >= total_bytes
     });
     past_half.next().map(|((key, _), _)| key.clone()).or_else(|| {
         let last = sizes.get(1..)?.last()?;

@@ -15,15 +15,15 @@ impl RegionTable {
     pub fn evenly_split(mut keys: Vec<&str>, count: usize) -> Self {
         keys.sort();
         keys.dedup();
-        let mut all = Vec::from([(Rc::from(""), ShardId(0))]);
-        for at in 1..count.min(keys.len()) {
-            all.push((keys[at * keys.len() / count].into(), ShardId(at as u16)));
+        let mut entries = Vec::from([(Rc::from(""), ShardId(0))]);
+        for index in 1..count.min(keys.len()) {
+            entries.push((keys[index * keys.len() / count].into(), ShardId(index as u16)));
         }
-        Self(all)
+        Self(entries)
     }
 
     fn position(&self, key: &str) -> usize {
-        self.0.partition_point(|(first, _)| **first <= *key).saturating_sub(1)
+        self.0.partition_point(|(start_key, _)| **start_key <= *key).saturating_sub(1)
     }
 
     #[must_use]
@@ -34,8 +34,8 @@ impl RegionTable {
     /// Start key and exclusive end key.
     #[must_use]
     pub fn bounds(&self, region: ShardId) -> Option<(&Rc<str>, Option<&Rc<str>>)> {
-        let at = self.0.iter().position(|(_, id)| *id == region)?;
-        Some((&self.0[at].0, self.0.get(at + 1).map(|(next, _)| next)))
+        let index = self.0.iter().position(|(_, id)| *id == region)?;
+        Some((&self.0[index].0, self.0.get(index + 1).map(|(next, _)| next)))
     }
 
     pub fn regions(&self) -> impl Iterator<Item = ShardId> + '_ {
@@ -43,7 +43,7 @@ impl RegionTable {
     }
 
     pub fn start_keys(&self) -> impl Iterator<Item = &Rc<str>> {
-        self.0.iter().map(|(first, _)| first)
+        self.0.iter().map(|(start_key, _)| start_key)
     }
 
     #[must_use]
@@ -59,30 +59,30 @@ impl RegionTable {
     /// Returns the new table and the region that was split; `None` if `key` is already a boundary.
     #[must_use]
     pub fn split(&self, key: &str, new: ShardId) -> Option<(Self, ShardId)> {
-        let at = self.position(key);
-        let (first, old) = self.0.get(at)?;
-        if **first == *key {
+        let index = self.position(key);
+        let (start_key, old) = self.0.get(index)?;
+        if **start_key == *key {
             return None;
         }
-        let mut all = self.0.clone();
-        all.insert(at + 1, (key.into(), new));
-        Some((Self(all), *old))
+        let mut entries = self.0.clone();
+        entries.insert(index + 1, (key.into(), new));
+        Some((Self(entries), *old))
     }
 
     /// Merges the key's region into its left neighbour. Returns the new table, the survivor and the
     /// absorbed region; `None` for the first region.
     #[must_use]
     pub fn merge(&self, key: &str) -> Option<(Self, ShardId, ShardId)> {
-        let at = self.position(key);
-        let (before, absorbed) = (self.0.get(at.checked_sub(1)?)?.1, self.0.get(at)?.1);
-        let mut all = self.0.clone();
-        all.remove(at);
-        Some((Self(all), before, absorbed))
+        let index = self.position(key);
+        let (left, absorbed) = (self.0.get(index.checked_sub(1)?)?.1, self.0.get(index)?.1);
+        let mut entries = self.0.clone();
+        entries.remove(index);
+        Some((Self(entries), left, absorbed))
     }
 
     #[must_use]
     pub fn bytes(&self) -> u64 {
-        self.0.iter().map(|(first, _)| 4 + first.len() as u64).sum()
+        self.0.iter().map(|(start_key, _)| 4 + start_key.len() as u64).sum()
     }
 }
 
@@ -104,8 +104,9 @@ mod tests {
             Some(("b", Some("c")))
         );
         assert_eq!(split.split("c", ShardId(8)), None);
-        let (merged, before, absorbed) = split.merge("bb").expect("region should have a left neighbour");
-        assert_eq!((merged, before, absorbed), (table.clone(), ShardId(0), ShardId(7)));
+        let (merged, left, absorbed) =
+            split.merge("bb").expect("region should have a left neighbour");
+        assert_eq!((merged, left, absorbed), (table.clone(), ShardId(0), ShardId(7)));
         assert_eq!(table.merge(""), None);
         // There are no more regions than keys.
         assert_eq!(RegionTable::evenly_split(alloc::vec!["a"], 5).len(), 1);

@@ -1,5 +1,5 @@
 //! Reproduces the expected outcomes of the TiKV PD and CockroachDB simulators.
 
-mod balances;
+mod balancing;
 mod merges;
 mod splits;

@@ -48,7 +48,7 @@ pub(super) struct UnresolvedTxn {
 /// True for blind writes to two distinct keys.
 #[must_use]
 pub fn is_supported_txn(one: &Op, other: &Op) -> bool {
-    let is_blind = |op: &Op| matches!(op.verb, OpKind::Put | OpKind::Delete);
+    let is_blind = |op: &Op| matches!(op.kind, OpKind::Put | OpKind::Delete);
     is_blind(one) && is_blind(other) && one.key != other.key
 }
 
@@ -73,31 +73,34 @@ impl ShardRouter {
     }
 
     fn prewrite(&self, primary: &Op) -> TxnStep {
-        TxnStep::Prewrite(primary.key.clone(), self.unresolved.keys().copied().collect())
+        TxnStep::Prewrite {
+            primary: primary.key.clone(),
+            unresolved: self.unresolved.keys().copied().collect(),
+        }
     }
 
     fn check_unresolved(&mut self, ctx: &mut ProcessContext<'_>) {
         let mut unresolved = core::mem::take(&mut self.unresolved);
-        for it in unresolved.values_mut() {
-            let key = &it.check.operation.key;
+        for txn in unresolved.values_mut() {
+            let key = &txn.check.operation.key;
             if let Some(group) =
-                self.group(key).filter(|_| ctx.now.since(it.checked_at) >= self.timeout)
+                self.group(key).filter(|_| ctx.now.since(txn.checked_at) >= self.timeout)
             {
-                it.checked_at = ctx.now;
-                let check = ClientRequest { region: self.region(key), ..(*it.check).clone() };
-                self.call(group, Rc::new(check), ctx);
+                txn.checked_at = ctx.now;
+                let check = ClientRequest { region: self.region(key), ..(*txn.check).clone() };
+                self.send_to_leader(group, Rc::new(check), ctx);
             }
         }
         self.unresolved = unresolved;
     }
 
     /// Any response may resolve an earlier transaction.
-    pub(super) fn mark_resolved(&mut self, it: &TxnStepResult) {
-        let ClientRequest { client, op, operation: what, .. } = &*it.request;
+    pub(super) fn mark_resolved(&mut self, result: &TxnStepResult) {
+        let ClientRequest { client, op, operation: client_op, .. } = &*result.request;
         let is_secondary = |txn: &UnresolvedTxn| {
-            (txn.check.client, &txn.check.operation.key) == (*client, &what.key)
+            (txn.check.client, &txn.check.operation.key) == (*client, &client_op.key)
         };
-        if !matches!(it.status, TxnStatus::Locked(_))
+        if !matches!(result.status, TxnStatus::Locked(_))
             && self.unresolved.get(op).is_some_and(is_secondary)
         {
             self.unresolved.remove(op);
@@ -107,47 +110,49 @@ impl ShardRouter {
     pub(super) fn on_txn_response(
         &mut self,
         from: NodeId,
-        it: &TxnStepResult,
+        result: &TxnStepResult,
         operation: &mut InFlightOp<Self>,
         ctx: &mut ProcessContext<'_>,
     ) -> Option<ResponseAction<OneOrTwo<Outcome>>> {
         let (OneOrTwo::Two(ops), pending) = (&operation.ops, &mut operation.route_state) else {
             return None;
         };
-        let (last, key) = (pending.request.clone(), &it.request.operation.key);
-        if (it.request.client, key, &it.request.step)
-            != (last.client, &last.operation.key, &last.step)
+        let (current_request, key) = (pending.request.clone(), &result.request.operation.key);
+        if (result.request.client, key, &result.request.step)
+            != (current_request.client, &current_request.operation.key, &current_request.step)
         {
             return None;
         }
         self.on_response(key, from);
         let [primary, secondary] = primary_first(ops);
-        let next = |what: Op, step| {
-            let region = self.region(&what.key);
+        let step_request = |client_op: Op, step| {
+            let region = self.region(&client_op.key);
             Rc::new(ClientRequest {
-                operation: what,
+                operation: client_op,
                 region,
                 step: Some(Rc::new(step)),
-                ..(*last).clone()
+                ..(*current_request).clone()
             })
         };
         // The value is in the lock.
-        let commit = |op: &Op, at: MvccTimestamp| {
-            next(Op { value: None, ..op.clone() }, TxnStep::Commit(at))
+        let commit = |op: &Op, timestamp: MvccTimestamp| {
+            step_request(Op { value: None, ..op.clone() }, TxnStep::Commit(timestamp))
         };
-        pending.request = match it.status {
-            TxnStatus::Locked(at) if *key == primary.key => {
-                pending.primary_lock_ts = at;
-                next(secondary.clone(), self.prewrite(primary))
+        pending.request = match result.status {
+            TxnStatus::Locked(timestamp) if *key == primary.key => {
+                pending.primary_lock_ts = timestamp;
+                step_request(secondary.clone(), self.prewrite(primary))
             }
-            TxnStatus::Locked(at) => {
-                let check = next(Op { value: None, ..secondary.clone() }, TxnStep::CheckStatus);
-                let request = commit(primary, at.max(pending.primary_lock_ts));
-                self.unresolved.insert(last.op, UnresolvedTxn { check, checked_at: ctx.now });
+            TxnStatus::Locked(timestamp) => {
+                let check =
+                    step_request(Op { value: None, ..secondary.clone() }, TxnStep::CheckStatus);
+                let request = commit(primary, timestamp.max(pending.primary_lock_ts));
+                self.unresolved
+                    .insert(current_request.op, UnresolvedTxn { check, checked_at: ctx.now });
                 request
             }
             TxnStatus::RolledBack => {
-                self.unresolved.remove(&last.op);
+                self.unresolved.remove(&current_request.op);
                 return Some(ResponseAction::Complete(OneOrTwo::Two(Box::new([
                     Outcome::RolledBack,
                     Outcome::RolledBack,
@@ -155,16 +160,16 @@ impl ShardRouter {
             }
             // Records of the active transaction are never dropped.
             TxnStatus::Forgotten => return None,
-            TxnStatus::Committed(at, version) => {
-                let request = commit(secondary, at);
+            TxnStatus::Committed(timestamp, version) => {
+                let request = commit(secondary, timestamp);
                 if let Some(group) = self.group(&secondary.key) {
-                    self.call(group, request, ctx);
+                    self.send_to_leader(group, request, ctx);
                 }
                 let value = primary.new_value(None).unwrap_or(Value::Tombstone);
                 let item = Item { key: primary.key.clone(), version, value };
-                let mut both = [Outcome::Written(Rc::new(item)), Outcome::Committed];
-                both.swap(0, usize::from(ops[0].key != primary.key));
-                return Some(ResponseAction::Complete(OneOrTwo::Two(Box::new(both))));
+                let mut outcomes = [Outcome::Written(Rc::new(item)), Outcome::Committed];
+                outcomes.swap(0, usize::from(ops[0].key != primary.key));
+                return Some(ResponseAction::Complete(OneOrTwo::Two(Box::new(outcomes))));
             }
         };
         pending.rejections.clear();

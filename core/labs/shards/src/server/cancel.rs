@@ -23,11 +23,11 @@ impl Server {
         to: GroupId,
         ctx: &mut ProcessContext<'_>,
     ) {
-        let before = self.abort_sent_at.get(&(shard, epoch)).copied();
-        if before.is_some_and(|at| ctx.now.since(at) < RETRY_INTERVAL) {
+        let last_sent_at = self.abort_sent_at.get(&(shard, epoch)).copied();
+        if last_sent_at.is_some_and(|at| ctx.now.since(at) < RETRY_INTERVAL) {
             return;
         }
-        if before.is_some() {
+        if last_sent_at.is_some() {
             self.rotate_leader(to);
         }
         self.abort_sent_at.insert((shard, epoch), ctx.now);
@@ -43,24 +43,25 @@ impl Server {
         (shard, epoch): (ShardId, u32),
         ctx: &mut ProcessContext<'_>,
     ) {
-        let Some(member) = self.local_leader(group) else {
+        let Some(replica) = self.local_leader(group) else {
             let leader = self.remote_leader(group, ctx.id);
             return self.send_or_loopback(from, Message::Redirect { group, leader }, ctx);
         };
-        let store = member.state().store.clone();
+        let store = replica.state().store.clone();
         if store.has_aborted(shard, epoch) {
             return self.send_aborted((shard, epoch), ctx);
         }
         // A target that already serves finishes fetching, then migrates the shard back.
         if !store.has_received(shard, epoch) {
-            self.propose(group, ShardCommand::AbortIncoming(shard, epoch), ctx.now);
+            self.propose(group, ShardCommand::AbortIncoming { shard, epoch }, ctx.now);
         }
     }
 
-    pub(super) fn send_aborted(&mut self, key: (ShardId, u32), ctx: &mut ProcessContext<'_>) {
-        let (shard, epoch) = key;
-        let before = (epoch as usize).checked_sub(2).and_then(|at| self.configurations.get(at));
-        let Some(group) = before.and_then(|it| it.owner(shard)) else { return };
+    pub(super) fn send_aborted(&mut self, migration: (ShardId, u32), ctx: &mut ProcessContext<'_>) {
+        let (shard, epoch) = migration;
+        let previous_config =
+            (epoch as usize).checked_sub(2).and_then(|index| self.configurations.get(index));
+        let Some(group) = previous_config.and_then(|it| it.owner(shard)) else { return };
         if let Some(target) = self.presumed_leader(group, ctx.id) {
             self.send_or_loopback(target, Message::MigrationAborted { group, shard, epoch }, ctx);
         }
@@ -77,19 +78,19 @@ impl Server {
             let leader = self.remote_leader(group, ctx.id);
             return self.send_or_loopback(from, Message::Redirect { group, leader }, ctx);
         }
-        self.propose(group, ShardCommand::AbortOutgoing(shard, epoch), ctx.now);
+        self.propose(group, ShardCommand::AbortOutgoing { shard, epoch }, ctx.now);
     }
 
     /// Drops the transfer state and releases the writes waiting on it.
     pub(super) fn suspend_transfer(
         &mut self,
         group: GroupId,
-        key: (ShardId, u32),
+        migration: (ShardId, u32),
         ctx: &mut ProcessContext<'_>,
     ) {
-        if self.transfers.remove(&key).is_some() {
-            self.streams.remove(&key);
-            self.end_pause(group, key.1, ctx);
+        if self.transfers.remove(&migration).is_some() {
+            self.streams.remove(&migration);
+            self.end_pause(group, migration.1, ctx);
         }
     }
 

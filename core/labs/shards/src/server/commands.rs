@@ -26,7 +26,7 @@ impl Server {
         command: Rc<ControllerCommand>,
         ctx: &mut ProcessContext<'_>,
     ) {
-        if !self.pending_commands.iter().any(|(known, _)| *known == id) {
+        if !self.pending_commands.iter().any(|(pending_id, _)| *pending_id == id) {
             self.pending_commands.push((id, command));
         }
         self.reconcile(CONTROLLER, ctx);
@@ -35,17 +35,17 @@ impl Server {
     pub(super) fn propose_commands(&mut self, controller: &Controller, now: Time) {
         self.pending_commands.retain(|(id, _)| !controller.has_processed(*id));
         for (id, command) in self.pending_commands.clone() {
-            self.propose(CONTROLLER, ShardCommand::Controller(id, command), now);
+            self.propose(CONTROLLER, ShardCommand::Controller { id, command }, now);
         }
     }
 
     pub(super) fn relay_commands(&mut self, ctx: &mut ProcessContext<'_>) {
-        let Some(member) = self.host.member(CONTROLLER) else { return };
-        let controller = &member.state().controller;
+        let Some(replica) = self.host.member(CONTROLLER) else { return };
+        let controller = &replica.state().controller;
         self.pending_commands.retain(|(id, _)| !controller.has_processed(*id));
         let Some(leader) = self.remote_leader(CONTROLLER, ctx.id) else { return };
         for (id, command) in &self.pending_commands {
-            ctx.send(leader, Message::Controller(*id, command.clone()));
+            ctx.send(leader, Message::Controller { id: *id, command: command.clone() });
         }
     }
 
@@ -53,12 +53,12 @@ impl Server {
     pub(super) fn submit(
         &self,
         nonce: u32,
-        submit: &Rc<ControllerCommand>,
+        command: &Rc<ControllerCommand>,
         ctx: &mut ProcessContext<'_>,
     ) {
-        let id = StableHasher::of(&(nonce, submit));
+        let id = StableHasher::of(&(nonce, command));
         for controller in self.config.controllers.iter() {
-            ctx.send(*controller, Message::Controller(id, submit.clone()));
+            ctx.send(*controller, Message::Controller { id, command: command.clone() });
         }
     }
 
@@ -79,16 +79,17 @@ impl Server {
             return;
         }
         self.disk_announced_at = Some(ctx.now);
-        self.submit(0, &Rc::new(ControllerCommand::NewDisk(ctx.id, disk_id)), ctx);
+        self.submit(0, &Rc::new(ControllerCommand::NewDisk { node: ctx.id, disk_id }), ctx);
     }
 
     fn disk_epoch(&self, self_id: NodeId, disk_id: u64) -> Option<u32> {
-        let change = ConfigChange::NewDisk(self_id, disk_id);
+        let change = ConfigChange::NewDisk { node: self_id, disk_id };
         // Controllers do not poll; they read their own state.
-        let controller = self.host.member(CONTROLLER).map(|it| it.state().controller.after(0));
+        let controller =
+            self.host.member(CONTROLLER).map(|it| it.state().controller.configs_after(0));
         let own_log = controller.unwrap_or_default().iter().rev();
-        let mut known = self.configurations.iter().rev().chain(own_log);
-        known.find(|it| it.reason == change).map(|it| it.epoch)
+        let mut configs = self.configurations.iter().rev().chain(own_log);
+        configs.find(|it| it.reason == change).map(|it| it.epoch)
     }
 
     pub(super) fn create_replicas(&mut self, self_id: NodeId) {
@@ -101,11 +102,11 @@ impl Server {
                 None => return,
             },
         };
-        for next in &self.configurations[self.placed_epoch..] {
-            let (id, machines) = match next.reason {
+        for config in &self.configurations[self.replicas_created_epoch..] {
+            let (id, machines) = match config.reason {
                 // A no-op for a returning group, which still has its replicas.
                 ConfigChange::Join(id) => {
-                    match next.group(id).filter(|it| it.machines.contains(&self_id)) {
+                    match config.group(id).filter(|it| it.machines.contains(&self_id)) {
                         Some(group) => (id, group.machines.to_vec()),
                         None => continue,
                     }
@@ -118,11 +119,11 @@ impl Server {
             if self.host.has_destroyed(id) && self.is_obsolete(id, self_id) {
                 continue;
             }
-            self.tasks.push_back(Task::Host(match next.epoch > wipe_epoch {
+            self.tasks.push_back(Task::Host(match config.epoch > wipe_epoch {
                 true => Request::Bootstrap(id, machines),
                 false => Request::Create(id, machines),
             }));
         }
-        self.placed_epoch = self.configurations.len();
+        self.replicas_created_epoch = self.configurations.len();
     }
 }

@@ -40,7 +40,7 @@ pub(super) struct PausedWrite {
     client: NodeId,
     group: GroupId,
     shard: ShardId,
-    call: Rc<ClientRequest>,
+    request: Rc<ClientRequest>,
 }
 
 impl PendingDualWrite {
@@ -66,8 +66,8 @@ impl Server {
         if self.transfers.is_empty() || !strategy.uses_stream() && !strategy.uses_dual_writes() {
             return false;
         }
-        let Some(member) = self.local_leader(group) else { return false };
-        let store = &member.state().store;
+        let Some(replica) = self.local_leader(group) else { return false };
+        let store = &replica.state().store;
         let (epoch, data) = (store.epoch() + 1, store.shard(*shard).map(|it| it.data.clone()));
         let (Some(data), true) = (data, self.transfers.contains_key(&(*shard, epoch))) else {
             return false;
@@ -112,7 +112,7 @@ impl Server {
         if let Some(target) = self.presumed_leader(to, ctx.id) {
             self.send_or_loopback(target, Message::Chunk(chunk.clone()), ctx);
         }
-        if self.config.bugs.contains(Bug::EarlyDualWrite) {
+        if self.config.bugs.contains(Bug::EarlyDualWriteAck) {
             return false;
         }
         let outcome = Outcome::Written(item.clone());
@@ -125,32 +125,34 @@ impl Server {
         true
     }
 
-    pub(super) fn first_unacked_version(&self, key: (ShardId, u32)) -> Option<u64> {
-        if self.config.bugs.contains(Bug::EarlyDualWrite) {
+    pub(super) fn first_unacked_version(&self, migration: (ShardId, u32)) -> Option<u64> {
+        if self.config.bugs.contains(Bug::EarlyDualWriteAck) {
             return Some(0);
         }
-        let unacked =
-            self.unacked_dual_writes.iter().filter(|it| (it.chunk.shard, it.chunk.epoch) == key);
+        let unacked = self
+            .unacked_dual_writes
+            .iter()
+            .filter(|it| (it.chunk.shard, it.chunk.epoch) == migration);
         unacked.map(PendingDualWrite::version).min()
     }
 
     pub(super) fn on_dual_write_ack(
         &mut self,
-        key: (ShardId, u32),
+        migration: (ShardId, u32),
         (version, cursor): (u64, CopyCursor),
         ctx: &mut ProcessContext<'_>,
     ) {
         self.complete_dual_writes(ctx, |it| {
-            (it.chunk.shard, it.chunk.epoch) == key && it.version() == version
+            (it.chunk.shard, it.chunk.epoch) == migration && it.version() == version
         });
-        let Some(transfer) = self.transfers.get_mut(&key) else { return };
+        let Some(transfer) = self.transfers.get_mut(&migration) else { return };
         transfer.advance_cursor(cursor);
     }
 
     /// Releases the group's pending dual writes and paused writes.
     pub(super) fn end_pause(&mut self, group: GroupId, epoch: u32, ctx: &mut ProcessContext<'_>) {
         self.complete_dual_writes(ctx, |it| it.chunk.from == group && it.chunk.epoch <= epoch);
-        self.pauses.retain(|(of, _), _| *of != group);
+        self.pauses.retain(|(paused_group, _), _| *paused_group != group);
         self.resume_writes(|it| it.group == group);
     }
 
@@ -162,10 +164,10 @@ impl Server {
         if !self.unacked_dual_writes.iter().any(&predicate) {
             return;
         }
-        let (done, remaining): (Vec<PendingDualWrite>, Vec<PendingDualWrite>) =
+        let (completed, remaining): (Vec<PendingDualWrite>, Vec<PendingDualWrite>) =
             core::mem::take(&mut self.unacked_dual_writes).into_iter().partition(predicate);
         self.unacked_dual_writes = remaining;
-        for PendingDualWrite { client, outcome, .. } in done {
+        for PendingDualWrite { client, outcome, .. } in completed {
             if let Some((client, op)) = client {
                 ctx.send(client, Message::Response { op, outcome });
             }
@@ -175,21 +177,22 @@ impl Server {
     /// Resends unacknowledged writes, or redirects their clients if leadership was lost.
     pub(super) fn retry_dual_writes(&mut self, ctx: &mut ProcessContext<'_>) {
         let mut waiting = core::mem::take(&mut self.unacked_dual_writes);
-        waiting.retain(|it| {
-            let leads = self.local_leader(it.chunk.from).is_some();
-            if let (false, Some((client, op))) = (leads, it.client) {
-                self.reply_not_leader(it.chunk.from, client, op, ctx);
+        waiting.retain(|write| {
+            let is_leader = self.local_leader(write.chunk.from).is_some();
+            if let (false, Some((client, op))) = (is_leader, write.client) {
+                self.reply_not_leader(write.chunk.from, client, op, ctx);
             }
-            leads
+            is_leader
         });
         let now = ctx.now;
-        let is_late = |it: &&PendingDualWrite| now.since(it.sent_at) >= RETRY_INTERVAL;
-        let mut late: Vec<GroupId> = waiting.iter().filter(is_late).map(|it| it.chunk.to).collect();
+        let is_overdue = |it: &&PendingDualWrite| now.since(it.sent_at) >= RETRY_INTERVAL;
+        let mut overdue_groups: Vec<GroupId> =
+            waiting.iter().filter(is_overdue).map(|it| it.chunk.to).collect();
         waiting.append(&mut self.unacked_dual_writes);
         self.unacked_dual_writes = waiting;
-        late.sort();
-        late.dedup();
-        for group in late {
+        overdue_groups.sort();
+        overdue_groups.dedup();
+        for group in overdue_groups {
             // The target's leader may have changed.
             self.rotate_leader(group);
             self.resend_dual_writes(group, ctx);
@@ -199,9 +202,9 @@ impl Server {
     pub(super) fn resend_dual_writes(&mut self, group: GroupId, ctx: &mut ProcessContext<'_>) {
         let Some(target) = self.presumed_leader(group, ctx.id) else { return };
         let mut chunks = Vec::new();
-        for it in self.unacked_dual_writes.iter_mut().filter(|it| it.chunk.to == group) {
-            it.sent_at = ctx.now;
-            chunks.push(it.chunk.clone());
+        for write in self.unacked_dual_writes.iter_mut().filter(|write| write.chunk.to == group) {
+            write.sent_at = ctx.now;
+            chunks.push(write.chunk.clone());
         }
         for chunk in chunks {
             self.send_or_loopback(target, Message::Chunk(chunk), ctx);
@@ -220,17 +223,17 @@ impl Server {
         &mut self,
         client: NodeId,
         (group, shard): (GroupId, ShardId),
-        call: &Rc<ClientRequest>,
+        request: &Rc<ClientRequest>,
         ctx: &mut ProcessContext<'_>,
     ) -> bool {
         let since = self.pauses.get(&(group, shard));
-        let waits = since.is_some_and(|since| ctx.now.since(*since) < MAX_WRITE_PAUSE);
-        if !waits || call.operation.verb.is_read() {
+        let is_paused = since.is_some_and(|since| ctx.now.since(*since) < MAX_WRITE_PAUSE);
+        if !is_paused || request.operation.kind.is_read() {
             return false;
         }
-        if !self.paused_writes.iter().any(|it| (it.client, it.call.op) == (client, call.op)) {
-            ctx.trace(ShardEvent::WritePaused { group, shard, key: call.operation.key.clone() });
-            self.paused_writes.push(PausedWrite { client, group, shard, call: call.clone() });
+        if !self.paused_writes.iter().any(|it| (it.client, it.request.op) == (client, request.op)) {
+            ctx.trace(ShardEvent::WritePaused { group, shard, key: request.operation.key.clone() });
+            self.paused_writes.push(PausedWrite { client, group, shard, request: request.clone() });
         }
         true
     }
@@ -241,18 +244,19 @@ impl Server {
             .pauses
             .iter()
             .filter(|(_, since)| now.since(**since) >= MAX_WRITE_PAUSE)
-            .map(|(of, _)| *of)
+            .map(|(group_and_shard, _)| *group_and_shard)
             .collect();
         self.resume_writes(|it| expired.contains(&(it.group, it.shard)));
     }
 
-    fn resume_writes(&mut self, is_free: impl Fn(&PausedWrite) -> bool) {
+    fn resume_writes(&mut self, can_resume: impl Fn(&PausedWrite) -> bool) {
         if self.paused_writes.is_empty() {
             return;
         }
-        let (free, paused): (Vec<PausedWrite>, Vec<PausedWrite>) =
-            core::mem::take(&mut self.paused_writes).into_iter().partition(is_free);
+        let (resumed, paused): (Vec<PausedWrite>, Vec<PausedWrite>) =
+            core::mem::take(&mut self.paused_writes).into_iter().partition(can_resume);
         self.paused_writes = paused;
-        self.tasks.extend(free.into_iter().map(|it| Task::Client(it.client, it.group, it.call)));
+        self.tasks
+            .extend(resumed.into_iter().map(|it| Task::Client(it.client, it.group, it.request)));
     }
 }

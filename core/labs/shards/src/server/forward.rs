@@ -51,22 +51,22 @@ impl Server {
             |it: &Configuration| it.owner(if it.regions.is_some() { it.shard(key) } else { shard });
         let was_owner = |pair: &&[Rc<Configuration>]| owner(&pair[0]) == Some(group);
         let adopted = self.configurations.get(..config.epoch as usize).unwrap_or_default();
-        let (id, until) = match store.shard(shard).map(|it| it.phase) {
+        let (id, handoff_epoch) = match store.shard(shard).map(|it| it.phase) {
             Some(ShardPhase::Awaited(from)) => (from, config.epoch),
             _ => {
-                let given = adopted.windows(2).rev().take(CONFIG_BATCH_SIZE).find(was_owner);
-                let by = given.map_or(config, |pair| &pair[1]);
-                (owner(by).filter(|owner| *owner != group)?, by.epoch + 1)
+                let handoff = adopted.windows(2).rev().take(CONFIG_BATCH_SIZE).find(was_owner);
+                let holder_config = handoff.map_or(config, |pair| &pair[1]);
+                (owner(holder_config).filter(|owner| *owner != group)?, holder_config.epoch + 1)
             }
         };
         let holder =
             self.configurations.iter().rev().chain([config]).find_map(|it| it.group(id))?;
-        Some((holder.clone(), until))
+        Some((holder.clone(), handoff_epoch))
     }
 
     /// Scans are never forwarded, because the client tracks which group covers which shard.
     pub(super) fn should_forward(&self, request: &ClientRequest) -> bool {
-        self.config.features.forwards && !matches!(request.operation.verb, OpKind::Scan(_))
+        self.config.features.forward_requests && !matches!(request.operation.kind, OpKind::Scan(_))
     }
 
     /// Handles a request for a shard not served here. `forwarded_by` is the previous hop and its
@@ -85,14 +85,14 @@ impl Server {
         let epoch = forwarded_by.map_or(0, |(_, epoch)| epoch);
         let to = config.owner(shard).filter(|owner| *owner != group && config.epoch >= epoch);
         ctx.trace(ShardEvent::Forwarded { shard, key: request.operation.key.clone(), to });
-        let (request, by) = (request.clone(), group);
+        let (request, via) = (request.clone(), group);
         let forward = ForwardedRequest {
             client,
             group,
             request,
             epoch: config.epoch,
             may_redirect: true,
-            via: by,
+            via: via,
             hops_left: None,
         };
         let Some(owner) = to else {
@@ -121,20 +121,20 @@ impl Server {
 
     fn search_previous_owner(
         &self,
-        it: &ForwardedRequest,
+        forwarded: &ForwardedRequest,
         (shard, visited): (ShardId, GroupId),
         hops_left: u32,
         ctx: &mut ProcessContext<'_>,
     ) {
         let holder = self
-            .likely_holder(it.group, shard, &it.request.operation.key)
+            .likely_holder(forwarded.group, shard, &forwarded.request.operation.key)
             .map(|(holder, _)| holder);
         let Some(holder) = holder.filter(|holder| hops_left > 0 && holder.id != visited) else {
             return;
         };
         ctx.trace(ShardEvent::Forwarded {
             shard,
-            key: it.request.operation.key.clone(),
+            key: forwarded.request.operation.key.clone(),
             to: Some(holder.id),
         });
         // The previous owner's leader is unknown, so send to all its replicas.
@@ -142,31 +142,28 @@ impl Server {
             group: holder.id,
             may_redirect: false,
             hops_left: Some(hops_left),
-            ..it.clone()
+            ..forwarded.clone()
         };
         for machine in holder.machines.iter() {
             ctx.send(*machine, Message::Forward(Box::new(copy.clone())));
         }
     }
 
-    pub(super) fn on_forwarded(&mut self, it: &ForwardedRequest, ctx: &mut ProcessContext<'_>) {
-        let ForwardedRequest {
-            client,
-            group,
-            ref request,
-            epoch,
-            may_redirect: is_first,
-            via: by,
-            hops_left,
-        } = *it;
-        let Some(member) = self.local_leader(group) else {
-            if let Some(leader) = self.remote_leader(group, ctx.id).filter(|_| is_first) {
-                let relayed = ForwardedRequest { may_redirect: false, ..it.clone() };
+    pub(super) fn on_forwarded(
+        &mut self,
+        forwarded: &ForwardedRequest,
+        ctx: &mut ProcessContext<'_>,
+    ) {
+        let ForwardedRequest { client, group, ref request, epoch, may_redirect, via, hops_left } =
+            *forwarded;
+        let Some(replica) = self.local_leader(group) else {
+            if let Some(leader) = self.remote_leader(group, ctx.id).filter(|_| may_redirect) {
+                let relayed = ForwardedRequest { may_redirect: false, ..forwarded.clone() };
                 ctx.send(leader, Message::Forward(Box::new(relayed)));
             }
             return;
         };
-        let store = &member.state().store;
+        let store = &replica.state().store;
         let shard = store.shard_for(request);
         if store.serves(shard) {
             self.tasks.push_back(Task::Client(client, group, request.clone()));
@@ -174,9 +171,14 @@ impl Server {
         }
         match hops_left {
             Some(hops_left) => {
-                self.search_previous_owner(it, (shard, by), hops_left.saturating_sub(1), ctx);
+                self.search_previous_owner(
+                    forwarded,
+                    (shard, via),
+                    hops_left.saturating_sub(1),
+                    ctx,
+                );
             }
-            None => self.forward_or_hold(client, (group, shard), request, Some((by, epoch)), ctx),
+            None => self.forward_or_hold(client, (group, shard), request, Some((via, epoch)), ctx),
         }
     }
 }

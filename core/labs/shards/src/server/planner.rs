@@ -58,7 +58,7 @@ pub(super) struct Planner {
 impl Planner {
     pub(super) fn new(now: Time) -> Self {
         let (reports, changed_at, hold_reasons) = (BTreeMap::new(), BTreeMap::new(), Rc::default());
-        let (polled_at, ordered) = (Time::ZERO, (0, Time::ZERO));
+        let (polled_at, last_command) = (Time::ZERO, (0, Time::ZERO));
         let (leaders, last_seen) = (BTreeMap::new(), BTreeMap::new());
         Self {
             reports,
@@ -72,7 +72,7 @@ impl Planner {
             changed_at,
             last_change: now,
             hold_reasons,
-            last_command: ordered,
+            last_command: last_command,
         }
     }
 
@@ -84,8 +84,8 @@ impl Planner {
     ) {
         self.last_seen.insert(from, now);
         let Some(report) = report else { return };
-        let known = self.reports.get(&report.group);
-        if known.is_none_or(|(_, known)| known.epoch <= report.epoch) {
+        let previous = self.reports.get(&report.group);
+        if previous.is_none_or(|(_, previous)| previous.epoch <= report.epoch) {
             self.reports.insert(report.group, (now, report.clone()));
             self.leaders.insert(report.group, from);
         }
@@ -94,33 +94,33 @@ impl Planner {
     /// Starts cooldowns for changed shards. A new leader treats all history as recent.
     fn observe_changes(&mut self, controller: &Controller, now: Time) {
         let from = self.epoch.saturating_sub(1);
-        let list = controller.after(from);
-        for pair in list.windows(2) {
+        let configs = controller.configs_after(from);
+        for pair in configs.windows(2) {
             let moves = pair[0].moves(&pair[1]);
-            let mut all: Vec<ShardId> = moves.iter().map(|it| it.0).collect();
+            let mut changed_shards: Vec<ShardId> = moves.iter().map(|it| it.0).collect();
             match pair[1].reason {
-                ConfigChange::Split(one, other, _) => all.extend([one, other]),
+                ConfigChange::Split { left, right, .. } => changed_shards.extend([left, right]),
                 // Colocation must not delay the merge that it prepares.
-                ConfigChange::Colocate(..) => all.clear(),
+                ConfigChange::Colocate(..) => changed_shards.clear(),
                 ConfigChange::MoveReplica(..) => self.last_change = now,
                 _ => {}
             }
-            for shard in all {
+            for shard in changed_shards {
                 self.changed_at.insert(shard, now);
                 self.last_change = now;
             }
         }
-        if self.epoch as usize != controller.after(0).len() {
+        if self.epoch as usize != controller.configs_after(0).len() {
             // The reasons may be outdated.
             self.hold_reasons = Rc::default();
         }
-        self.epoch = controller.last().map_or(0, |last| last.epoch);
+        self.epoch = controller.latest_config().map_or(0, |config| config.epoch);
     }
 
     fn plan_placement(
         &mut self,
         controller: &Controller,
-        known: &[ShardSummary],
+        summaries: &[ShardSummary],
         plan: &mut RebalancePlan,
         ctx: &mut ProcessContext<'_>,
     ) {
@@ -131,7 +131,7 @@ impl Planner {
                 (self.leaders.get(&group) != Some(&to)).then_some((to, now)).or(self.excluded);
         }
         let is_drained =
-            |machine| controller.last().is_some_and(|it| it.topology.is_drained(machine));
+            |machine| controller.latest_config().is_some_and(|it| it.topology.is_drained(machine));
         let live = self
             .last_seen
             .iter()
@@ -159,7 +159,7 @@ impl Planner {
                 .filter(|(_, at)| now.since(*at) < EXCLUSION_TIME)
                 .map(|it| it.0),
         };
-        match next_action(controller, known, &health) {
+        match next_action(controller, summaries, &health) {
             Some(PlacementAction::Command(ControllerCommand::MoveReplica(
                 ..,
                 MoveCause::Load(_) | MoveCause::NodeDown,
@@ -183,12 +183,12 @@ impl Planner {
     }
 
     /// Shards in key order whose owners have a fresh, settled report at the latest epoch.
-    fn summaries(&self, last: &Configuration, now: Time) -> Vec<ShardSummary> {
-        let known = |shard: ShardId| {
-            let group = last.owner(shard)?;
+    fn summaries(&self, config: &Configuration, now: Time) -> Vec<ShardSummary> {
+        let summarize = |shard: ShardId| {
+            let group = config.owner(shard)?;
             let (at, report) = self.reports.get(&group)?;
             let is_current =
-                now.since(*at) < REPORT_TTL && report.epoch == last.epoch && report.is_settled;
+                now.since(*at) < REPORT_TTL && report.epoch == config.epoch && report.is_settled;
             let shard_report =
                 report.shards.iter().find(|it| it.shard == shard).filter(|_| is_current)?;
             let changed_at = self.changed_at.get(&shard).copied().unwrap_or(Time::ZERO);
@@ -197,28 +197,32 @@ impl Planner {
             let stats = RegionStats { bytes: shard_report.bytes, load, since_change };
             Some(ShardSummary { group, report: shard_report.clone(), stats })
         };
-        last.shards_in_key_order().into_iter().filter_map(known).collect()
+        config.shards_in_key_order().into_iter().filter_map(summarize).collect()
     }
 }
 
 impl Server {
     pub(super) fn record_load(
         &mut self,
-        of: (GroupId, ShardId),
+        group_and_shard: (GroupId, ShardId),
         key: &Key,
         ctx: &mut ProcessContext<'_>,
     ) {
         let Some(policy) = self.config.policy else { return };
         let (now, threshold) = (ctx.now, policy.limits.split_load);
-        let tracker = self.load_trackers.entry(of).or_insert_with(|| LoadTracker::new(now));
+        let tracker =
+            self.load_trackers.entry(group_and_shard).or_insert_with(|| LoadTracker::new(now));
         tracker.record(&key.text().into(), now, threshold, ctx.rng);
     }
 
     /// A split or merge invalidates the measured load.
     pub(super) fn reset_load(&mut self, group: GroupId, next: &Configuration) {
-        if let ConfigChange::Split(one, other, _) | ConfigChange::Merge(one, other) = next.reason {
-            self.load_trackers
-                .retain(|(of, shard), _| *of != group || *shard != one && *shard != other);
+        if let ConfigChange::Split { left, right, .. }
+        | ConfigChange::Merge { left, absorbed: right } = next.reason
+        {
+            self.load_trackers.retain(|(tracked_group, shard), _| {
+                *tracked_group != group || *shard != left && *shard != right
+            });
         }
     }
 
@@ -227,22 +231,22 @@ impl Server {
             self.request_configurations(ctx);
         }
         let Some(policy) = self.config.policy else { return };
-        let led = self.host.members().map(|(group, _)| group);
-        let led: Vec<GroupId> =
-            led.filter(|it| *it != CONTROLLER && self.local_leader(*it).is_some()).collect();
+        let led_groups = self.host.members().map(|(group, _)| group);
+        let led_groups: Vec<GroupId> =
+            led_groups.filter(|it| *it != CONTROLLER && self.local_leader(*it).is_some()).collect();
         // Start afresh if leadership returns.
-        self.load_trackers.retain(|(group, _), _| led.contains(group));
-        if led.is_empty() && self.group_per_shard() {
-            ctx.send(from, Message::Idle);
+        self.load_trackers.retain(|(group, _), _| led_groups.contains(group));
+        if led_groups.is_empty() && self.group_per_shard() {
+            ctx.send(from, Message::NoLoadReport);
         }
-        for group in led {
-            let Some(member) = self.local_leader(group) else { continue };
-            let (store, moves) = (
-                member.state().clone(),
-                self.group_per_shard() && pending_membership(group, member).is_some(),
+        for group in led_groups {
+            let Some(replica) = self.local_leader(group) else { continue };
+            let (state, is_changing_membership) = (
+                replica.state().clone(),
+                self.group_per_shard() && pending_membership(group, replica).is_some(),
             );
-            let mut report = self.report(group, &store.store, &policy, ctx.now);
-            report.is_settled &= !moves;
+            let mut report = self.report(group, &state.store, &policy, ctx.now);
+            report.is_settled &= !is_changing_membership;
             ctx.send(from, Message::LoadReport(Rc::new(report)));
         }
     }
@@ -256,11 +260,12 @@ impl Server {
     ) -> GroupReport {
         let limits = &policy.limits;
         let is_settled = store.is_settled() && store.outgoing_shards().next().is_none();
-        self.load_trackers.retain(|(of, shard), _| *of != group || store.serves(*shard));
+        self.load_trackers
+            .retain(|(tracked_group, shard), _| *tracked_group != group || store.serves(*shard));
         let shard_report = |(shard, local): (ShardId, &crate::store::LocalShard)| {
             let tracker =
                 self.load_trackers.entry((group, shard)).or_insert_with(|| LoadTracker::new(now));
-            tracker.roll(now, limits.split_load);
+            tracker.advance_to(now, limits.split_load);
             let bytes = local.data.live_bytes();
             let is_large = bytes > limits.split_bytes;
             let size_split_key = is_large
@@ -284,17 +289,17 @@ impl Server {
 
     pub(super) fn run_planner(&mut self, ctx: &mut ProcessContext<'_>) {
         let Some(policy) = self.config.policy else { return };
-        let Some(member) = self.local_leader(CONTROLLER) else {
+        let Some(replica) = self.local_leader(CONTROLLER) else {
             self.planner = Planner::new(ctx.now);
             return;
         };
-        let state = member.state().clone();
-        let Some(last) = state.controller.last() else { return };
+        let state = replica.state().clone();
+        let Some(config) = state.controller.latest_config() else { return };
         self.planner.observe_changes(&state.controller, ctx.now);
         if ctx.now.since(self.planner.polled_at) >= REPORT_INTERVAL {
             self.planner.polled_at = ctx.now;
             let mut machines: Vec<NodeId> =
-                last.groups.iter().flat_map(|group| group.machines.iter().copied()).collect();
+                config.groups.iter().flat_map(|group| group.machines.iter().copied()).collect();
             if self.group_per_shard() {
                 machines.extend(
                     state.controller.machines().chain(self.config.machines.iter().copied()),
@@ -307,13 +312,13 @@ impl Server {
                     // Give a new node time to reply before declaring it down.
                     self.planner.first_polled.entry(machine).or_insert(ctx.now);
                 }
-                ctx.send(machine, Message::GetLoad(last.epoch));
+                ctx.send(machine, Message::GetLoad { epoch: config.epoch });
             }
         }
-        let known = self.planner.summaries(last, ctx.now);
-        let mut plan = plan(last, &known, &policy);
+        let summaries = self.planner.summaries(config, ctx.now);
+        let mut plan = plan(config, &summaries, &policy);
         if self.group_per_shard() && plan.commands.is_empty() {
-            self.planner.plan_placement(&state.controller, &known, &mut plan, ctx);
+            self.planner.plan_placement(&state.controller, &summaries, &mut plan, ctx);
         }
         if !plan.hold_reasons.is_empty() && plan.hold_reasons != *self.planner.hold_reasons {
             self.planner.hold_reasons = plan.hold_reasons.into();
@@ -321,19 +326,20 @@ impl Server {
         }
         // Issue one command, or one round of size moves, and then observe the effect.
         let Some(first) = plan.commands.first() else { return };
-        let count = if matches!(first, ControllerCommand::BalanceSize(..)) {
+        let count = if matches!(first, ControllerCommand::BalanceSize { .. }) {
             plan.commands.len()
         } else {
             1
         };
         let by_load = matches!(first, ControllerCommand::BalanceLoad(..))
             && policy.balance == BalanceMode::Load;
-        let is_early = by_load && ctx.now.since(self.planner.last_change) < REMEASURE_TIME;
+        let awaits_measurement =
+            by_load && ctx.now.since(self.planner.last_change) < REMEASURE_TIME;
         let (command_epoch, at) = self.planner.last_command;
-        let is_in_flight = command_epoch == last.epoch && ctx.now.since(at) < REPORT_TTL;
-        if !is_early && !is_in_flight {
-            self.planner.last_command = (last.epoch, ctx.now);
-            for (epoch, command) in (last.epoch..).zip(plan.commands).take(count) {
+        let is_in_flight = command_epoch == config.epoch && ctx.now.since(at) < REPORT_TTL;
+        if !awaits_measurement && !is_in_flight {
+            self.planner.last_command = (config.epoch, ctx.now);
+            for (epoch, command) in (config.epoch..).zip(plan.commands).take(count) {
                 let command = ControllerCommand::IfEpoch(epoch, Rc::new(command));
                 self.on_command(StableHasher::of(&(ctx.now, &command)), Rc::new(command), ctx);
             }

@@ -23,7 +23,7 @@ impl Server {
         let digest = StableHasher::of(&(group, &command));
         if !self.proposed.get(&digest).is_some_and(|it| self.is_in_flight(it, now)) {
             self.proposed.insert(digest, Proposal { at: now, group, entry_id: None });
-            self.tasks.push_back(Task::Propose(group, digest, command));
+            self.tasks.push_back(Task::Propose { group, digest, command });
         }
     }
 
@@ -39,16 +39,16 @@ impl Server {
 
     /// Does nothing unless this node leads the group.
     pub(super) fn reconcile(&mut self, group: GroupId, ctx: &mut ProcessContext<'_>) {
-        let Some(member) = self.local_leader(group) else { return };
-        if group != CONTROLLER && self.is_quiescent(group, &member.state().store) {
+        let Some(replica) = self.local_leader(group) else { return };
+        if group != CONTROLLER && self.is_quiescent(group, &replica.state().store) {
             return;
         }
-        let state = member.state().clone();
+        let state = replica.state().clone();
         self.needs_reconcile = true;
         if group != CONTROLLER {
             return self.reconcile_store(group, &state.store, ctx);
         }
-        if state.controller.last().is_none() {
+        if state.controller.latest_config().is_none() {
             return self.propose(
                 group,
                 ShardCommand::InitController(self.config.initial_config.clone()),
@@ -106,14 +106,14 @@ impl Server {
 
     /// A group that joins later starts empty and replays every epoch.
     fn bootstrap(&self, group: GroupId) -> Rc<GroupBootstrap> {
-        let known = self.config.bootstraps.iter().find(|it| it.group == group);
-        known.cloned().unwrap_or_else(|| {
-            let (first, bugs) = (self.config.initial_config.clone(), self.config.bugs);
+        let initial = self.config.bootstraps.iter().find(|it| it.group == group);
+        initial.cloned().unwrap_or_else(|| {
+            let (initial_config, bugs) = (self.config.initial_config.clone(), self.config.bugs);
             let preload_node = NodeId::WORLD;
             let features = self.config.features;
             Rc::new(GroupBootstrap {
                 group,
-                initial_config: first,
+                initial_config: initial_config,
                 shards: Vec::new(),
                 preload_node,
                 bugs,
@@ -147,22 +147,22 @@ impl Server {
 
     pub(super) fn on_configurations(
         &mut self,
-        list: &[Rc<Configuration>],
+        configs: &[Rc<Configuration>],
         ctx: &mut ProcessContext<'_>,
     ) {
         self.poll_answered = true;
-        let before = self.configurations.len();
-        for next in list {
+        let known_count = self.configurations.len();
+        for next in configs {
             if next.epoch as usize == self.configurations.len() + 1 {
-                let known = &self.configurations;
-                self.migration_control.apply(next, |shard| Some(last_move(known, shard)?.epoch));
+                let history = &self.configurations;
+                self.migration_control.apply(next, |shard| Some(last_move(history, shard)?.epoch));
                 self.configurations.push(next.clone());
             }
         }
-        if self.configurations.len() == before {
+        if self.configurations.len() == known_count {
             return;
         }
-        if list.len() == CONFIG_BATCH_SIZE {
+        if configs.len() == CONFIG_BATCH_SIZE {
             // A full batch suggests that more remain.
             self.request_configurations(ctx);
         }
@@ -209,9 +209,9 @@ impl Server {
     /// Advances the GC horizon in steps of a quarter of the retention time.
     fn propose_gc(&mut self, ctx: &ProcessContext<'_>) {
         let Some(retention) = self.config.features.version_retention else { return };
-        let (oldest, step) =
+        let (oldest_ms, step_ms) =
             (MvccTimestamp::before(ctx.wall, retention).0, (retention.0 / 4_000).max(1));
-        let horizon = MvccTimestamp(oldest - oldest % step);
+        let horizon = MvccTimestamp(oldest_ms - oldest_ms % step_ms);
         let has_garbage = |group: &GroupId| {
             self.local_leader(*group).is_some_and(|it| it.state().store.has_garbage(horizon))
         };
@@ -224,7 +224,7 @@ impl Server {
 
     /// Uses the latest configuration that contains the group.
     pub(super) fn machines(&self, group: GroupId) -> Rc<[NodeId]> {
-        let known = self.configurations.iter().rev().find_map(|it| it.group(group));
-        known.map_or_else(Rc::default, |it| it.machines.clone())
+        let replica_group = self.configurations.iter().rev().find_map(|it| it.group(group));
+        replica_group.map_or_else(Rc::default, |it| it.machines.clone())
     }
 }

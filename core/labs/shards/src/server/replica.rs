@@ -21,10 +21,10 @@ use shardlab_raft::machine::Request as RaftRequest;
 /// The configured nodes, if they differ from the Raft membership.
 pub(super) fn pending_membership(
     group: GroupId,
-    member: &GroupReplica<ShardsApp>,
+    replica: &GroupReplica<ShardsApp>,
 ) -> Option<&[NodeId]> {
-    let desired = &member.state().store.configuration()?.group(group)?.machines;
-    let members = member.node().members();
+    let desired = &replica.state().store.configuration()?.group(group)?.machines;
+    let members = replica.node().members();
     let is_current = members.all_nodes().all(|it| desired.contains(&it))
         && desired.iter().all(|it| members.contains(*it));
     (!is_current).then_some(desired)
@@ -63,11 +63,14 @@ impl Server {
         }
         let groups: Vec<GroupId> = self.host.members().map(|(group, _)| group).collect();
         for group in groups {
-            if let Some(member) = self.local_leader(group) {
-                let desired = pending_membership(group, member)
-                    .filter(|_| !member.node().members().is_joint());
+            if let Some(replica) = self.local_leader(group) {
+                let desired = pending_membership(group, replica)
+                    .filter(|_| !replica.node().members().is_joint());
                 if let Some(voters) = desired.map(<[NodeId]>::to_vec) {
-                    self.queue_raft_request(group, RaftRequest::Members(voters, Vec::new()));
+                    self.queue_raft_request(
+                        group,
+                        RaftRequest::Members { voters, learners: Vec::new() },
+                    );
                 }
             } else if self.is_obsolete(group, ctx.id) {
                 self.machines(group)
@@ -95,9 +98,9 @@ impl Server {
         index: Index,
         ctx: &mut ProcessContext<'_>,
     ) {
-        let is_old =
+        let has_no_newer_entries =
             self.host.member(group).is_some_and(|it| it.node().log().last().index <= index);
-        if is_old && self.is_obsolete(group, ctx.id) {
+        if has_no_newer_entries && self.is_obsolete(group, ctx.id) {
             ctx.trace(ShardEvent::ReplicaRemoved(group));
             // Destroy in this step, before the replica can receive anything else.
             let request = Request::Destroy(group);

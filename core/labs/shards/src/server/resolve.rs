@@ -29,12 +29,12 @@ pub(super) struct WatchedLock {
 }
 
 fn step_request(lock: &TxnLock, key: &Key, step: TxnStep) -> Rc<ClientRequest> {
-    let what = Op { verb: OpKind::Put, ..Op::get(key.clone()) };
+    let operation = Op { kind: OpKind::Put, ..Op::get(key.clone()) };
     let (client, op) = lock.txn_id;
     Rc::new(ClientRequest {
         client,
         op,
-        operation: what,
+        operation: operation,
         region: None,
         timestamp: None,
         step: Some(Rc::new(step)),
@@ -43,13 +43,13 @@ fn step_request(lock: &TxnLock, key: &Key, step: TxnStep) -> Rc<ClientRequest> {
 
 impl Server {
     fn locks(&self) -> Vec<(GroupId, Rc<TxnLock>)> {
-        let mut all = Vec::new();
-        for (group, member) in
+        let mut locks = Vec::new();
+        for (group, replica) in
             self.host.members().filter(|(group, _)| self.local_leader(*group).is_some())
         {
-            all.extend(member.state().store.locks().map(|lock| (group, lock.clone())));
+            locks.extend(replica.state().store.locks().map(|lock| (group, lock.clone())));
         }
-        all
+        locks
     }
 
     pub(super) fn respond_txn(
@@ -60,21 +60,21 @@ impl Server {
         ctx: &mut ProcessContext<'_>,
     ) {
         match (result, waiter) {
-            (ApplyResult::TxnStep(it), _) => {
+            (ApplyResult::TxnStep(step), _) => {
                 // Mirror the write without waiting: the transaction record travels with the
                 // handoff.
-                if let Some((item, _)) = it.written() {
+                if let Some((item, _)) = step.written() {
                     let outcome = Outcome::Written(Rc::new(item));
-                    let done =
-                        ApplyResult::Executed { shard: it.shard, is_duplicate: false, outcome };
-                    self.mirror_write(group, None, &done, ctx);
+                    let executed =
+                        ApplyResult::Executed { shard: step.shard, is_duplicate: false, outcome };
+                    self.mirror_write(group, None, &executed, ctx);
                 }
                 if let Some((client, _)) = waiter {
-                    ctx.send(client, Message::TxnResponse(it.clone()));
+                    ctx.send(client, Message::TxnResponse(step.clone()));
                 }
             }
             (ApplyResult::Locked(lock), Some((client, op))) => {
-                ctx.send(client, Message::Locked(op, lock.key.clone()));
+                ctx.send(client, Message::Locked { op, key: lock.key.clone() });
                 self.resolve(group, lock, true, ctx);
             }
             _ => {}
@@ -134,8 +134,8 @@ impl Server {
     }
 
     /// Resolves a secondary according to its primary's status.
-    pub(super) fn on_txn_status(&mut self, it: &TxnStepResult, self_id: NodeId) {
-        let step = match (it.request.step.as_deref(), it.status) {
+    pub(super) fn on_txn_status(&mut self, result: &TxnStepResult, self_id: NodeId) {
+        let step = match (result.request.step.as_deref(), result.status) {
             (Some(TxnStep::CheckStatus), TxnStatus::Committed(at, _)) => TxnStep::RollForward(at),
             (Some(TxnStep::CheckStatus), TxnStatus::RolledBack | TxnStatus::Forgotten) => {
                 TxnStep::RollBack
@@ -143,7 +143,7 @@ impl Server {
             _ => return,
         };
         for (group, lock) in self.locks() {
-            if lock.txn_id == (it.request.client, it.request.op) && !lock.is_primary() {
+            if lock.txn_id == (result.request.client, result.request.op) && !lock.is_primary() {
                 self.tasks.push_back(Task::Client(
                     self_id,
                     group,

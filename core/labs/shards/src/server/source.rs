@@ -157,7 +157,8 @@ impl Server {
             }
             let transfer = self.transfers.entry(key).or_default();
             // Avoid a deadlock between groups that exchange shards.
-            let target_ready = transfer.target_ready || moves.iter().any(|(_, from, _)| *from == Some(to));
+            let target_ready =
+                transfer.target_ready || moves.iter().any(|(_, from, _)| *from == Some(to));
             let (strategy, cursor) = (self.config.strategy.protocol(), transfer.cursor.clone());
             let truncates = self.drops_tail(&cursor) && target_ready;
             if truncates || strategy.can_cut_over(&local.data, &cursor, target_ready) {
@@ -184,7 +185,7 @@ impl Server {
     fn send_next_chunk(
         &mut self,
         outgoing: &OutgoingShard,
-        stopped: bool,
+        source_stopped: bool,
         ctx: &mut ProcessContext<'_>,
     ) {
         let key = (outgoing.shard, outgoing.epoch);
@@ -207,7 +208,7 @@ impl Server {
             self.config.strategy == MigrationStrategy::OnDemand && transfer.cursor.round > 0;
         // The tail of a pre-copy is never throttled. Stop-and-copy is, which extends its downtime.
         let is_throttled =
-            !stopped || is_backfill || self.config.strategy.protocol().copies_offline();
+            !source_stopped || is_backfill || self.config.strategy.protocol().copies_offline();
         let budget = match is_throttled {
             true if self.migration_control.is_paused(outgoing.shard) => None,
             true => self.fair_budget(&mut transfer, ctx),
@@ -218,14 +219,14 @@ impl Server {
             return;
         };
         let (stream, strategy) = (self.streams.get(&key), self.config.strategy.protocol());
-        let from = CopySource {
+        let source = CopySource {
             data: &outgoing.data,
             stream,
             first_dual_write: self.first_unacked_version(key),
         };
-        let mut batch = strategy.next_batch(from, &transfer.cursor, stopped, budget);
+        let mut batch = strategy.next_batch(source, &transfer.cursor, source_stopped, budget);
         if let Some(batch) = &mut batch
-            && stopped
+            && source_stopped
             && self.drops_tail(&transfer.cursor)
         {
             *batch = CopyBatch::handoff_only(&outgoing.data, &transfer.cursor);
@@ -234,11 +235,13 @@ impl Server {
             && let Some(to) =
                 transfer.leader_hint.or_else(|| self.presumed_leader(outgoing.to, ctx.id))
         {
-            let sum = (self.config.verifies && batch.is_final)
+            let shard_checksum = (self.config.verify_checksums && batch.is_final)
                 .then(|| checksum(outgoing.data.all_versions()));
-            let chunk =
-                MigrationChunk { checksum: sum, ..build_chunk(outgoing, &transfer.cursor, batch) }
-                    .limit_clients(budget.max(MIN_CHUNK_BYTES));
+            let chunk = MigrationChunk {
+                checksum: shard_checksum,
+                ..build_chunk(outgoing, &transfer.cursor, batch)
+            }
+            .limit_clients(budget.max(MIN_CHUNK_BYTES));
             let (is_probe, bytes) = (chunk.is_probe(), chunk.bytes());
             let in_flight_bytes = self.in_flight_bytes(ctx.now);
             let is_recent =
@@ -272,9 +275,9 @@ impl Server {
         let (now, recent_window) = (ctx.now, self.config.poll_interval.scaled(200));
         let since = transfer.queued.map_or(now, |(first, _)| first);
         let queue = || self.transfers.values().filter_map(|it| it.queued);
-        let yields = transfer.to.is_some()
+        let must_yield = transfer.to.is_some()
             && queue().any(|(first, last)| first < since && now.since(last) <= recent_window);
-        let budget = self.throttle_budget(transfer.chunk_bytes, ctx).filter(|_| !yields);
+        let budget = self.throttle_budget(transfer.chunk_bytes, ctx).filter(|_| !must_yield);
         transfer.queued = budget.is_none().then_some((since, now));
         budget
     }
@@ -283,8 +286,8 @@ impl Server {
     fn drops_tail(&self, cursor: &CopyCursor) -> bool {
         let (bugs, strategy) = (self.config.bugs, self.config.strategy);
         let is_enabled = match strategy {
-            MigrationStrategy::DualWrite => bugs.contains(Bug::EarlyDualWrite),
-            MigrationStrategy::AtomicSlot => bugs.contains(Bug::CutStream),
+            MigrationStrategy::DualWrite => bugs.contains(Bug::EarlyDualWriteAck),
+            MigrationStrategy::AtomicSlot => bugs.contains(Bug::TruncateStream),
             MigrationStrategy::StopCopy
             | MigrationStrategy::CatchUp
             | MigrationStrategy::OnDemand => false,
@@ -305,7 +308,7 @@ impl Server {
         }
         self.send_or_loopback(to, Message::Chunk(chunk.clone()), ctx);
         if self.config.bugs.contains(Bug::DeleteEarly) {
-            let release = ShardCommand::Release(chunk.shard, chunk.epoch);
+            let release = ShardCommand::Release { shard: chunk.shard, epoch: chunk.epoch };
             self.propose(chunk.from, release, ctx.now);
         }
     }
@@ -323,8 +326,8 @@ impl Server {
     pub(super) fn rotate_leader(&mut self, group: GroupId) {
         let machines = self.machines(group);
         let current = self.leaders.get(&group);
-        let at = machines.iter().position(|it| Some(it) == current).unwrap_or(0);
-        if let Some(next) = machines.get((at + 1) % machines.len().max(1)) {
+        let index = machines.iter().position(|it| Some(it) == current).unwrap_or(0);
+        if let Some(next) = machines.get((index + 1) % machines.len().max(1)) {
             self.leaders.insert(group, *next);
         }
     }
@@ -379,7 +382,7 @@ impl Server {
         ctx: &mut ProcessContext<'_>,
     ) {
         if self.local_leader(group).is_some() {
-            self.propose(group, ShardCommand::Release(key.0, key.1), ctx.now);
+            self.propose(group, ShardCommand::Release { shard: key.0, epoch: key.1 }, ctx.now);
         }
         if let Some(transfer) = self.transfers.get_mut(&key) {
             // Suppress retransmission while the release commits.
@@ -396,12 +399,13 @@ impl Server {
         key: &shardlab_storage::Key,
         ctx: &mut ProcessContext<'_>,
     ) {
-        let Some(member) = self.local_leader(group) else {
+        let Some(replica) = self.local_leader(group) else {
             let leader = self.remote_leader(group, ctx.id);
             return self.send_or_loopback(to, Message::Redirect { group, leader }, ctx);
         };
         let predicate = |it: &&Rc<OutgoingShard>| (it.shard, it.epoch) == (shard, epoch);
-        let Some(outgoing) = member.state().store.outgoing_shards().find(predicate).cloned() else {
+        let Some(outgoing) = replica.state().store.outgoing_shards().find(predicate).cloned()
+        else {
             return;
         };
         let items: Vec<_> = outgoing
@@ -423,25 +427,25 @@ impl Server {
 
 fn build_chunk(outgoing: &OutgoingShard, start: &CopyCursor, batch: CopyBatch) -> MigrationChunk {
     let OutgoingShard { shard, epoch, from, to, ref data } = *outgoing;
-    let CopyBatch { items, end: upto, handoff, is_final } = batch;
+    let CopyBatch { items, end, handoff, is_final } = batch;
     let backdated = data.backdated(&items);
-    let (start, items, keys) = (start.clone(), items.into(), data.key_count());
-    let (requested_key, is_dual_write, sum) = (None, false, None);
+    let (start, items, total_keys) = (start.clone(), items.into(), data.key_count());
+    let (requested_key, is_dual_write, shard_checksum) = (None, false, None);
     MigrationChunk {
         shard,
         epoch,
         from,
         to,
         start,
-        end: upto,
+        end: end,
         items,
         backdated,
         clients: None,
         handoff,
         is_final,
         requested_key,
-        total_keys: keys,
+        total_keys: total_keys,
         is_dual_write,
-        checksum: sum,
+        checksum: shard_checksum,
     }
 }

@@ -41,11 +41,11 @@ impl Server {
         ctx: &mut ProcessContext<'_>,
     ) {
         let group = chunk.to;
-        let Some(member) = self.local_leader(group) else {
+        let Some(replica) = self.local_leader(group) else {
             let leader = self.remote_leader(group, ctx.id);
             return self.send_or_loopback(from, Message::Redirect { group, leader }, ctx);
         };
-        let store = member.state().store.clone();
+        let store = replica.state().store.clone();
         let key = (chunk.shard, chunk.epoch);
         if chunk.requested_key.is_some() {
             return self.propose(group, ShardCommand::Install(chunk.clone()), ctx.now);
@@ -53,13 +53,13 @@ impl Server {
         if self.configurations.len() < chunk.epoch as usize {
             self.request_configurations(ctx);
         }
-        let is_over = store.has_received(key.0, key.1) || store.has_aborted(key.0, key.1);
-        if chunk.is_dual_write && !is_over {
+        let is_finished = store.has_received(key.0, key.1) || store.has_aborted(key.0, key.1);
+        if chunk.is_dual_write && !is_finished {
             self.incoming_dual_writes.push((from, chunk.clone()));
             return self.propose(group, ShardCommand::Install(chunk.clone()), ctx.now);
         }
         let is_next = store.accepts(chunk) && !chunk.is_probe();
-        if is_over || !is_next {
+        if is_finished || !is_next {
             return self.ack_chunk(from, chunk, &store, ctx);
         }
         self.pending_chunks.insert(key, (from, chunk.clone()));
@@ -86,26 +86,26 @@ impl Server {
         result: &ApplyResult,
         ctx: &mut ProcessContext<'_>,
     ) {
-        if self.config.features.forwards
-            && matches!(result, ApplyResult::Adopted(_) | ApplyResult::OutgoingAborted(..))
+        if self.config.features.forward_requests
+            && matches!(result, ApplyResult::Adopted(_) | ApplyResult::OutgoingAborted { .. })
         {
             self.unblock_requests(group);
         }
         let chunk = match result {
-            ApplyResult::Installed(it) => &it.chunk,
+            ApplyResult::Installed(installed) => &installed.chunk,
             ApplyResult::Copied(chunk) | ApplyResult::ChecksumMismatch(chunk) => chunk,
-            ApplyResult::Released(outgoing, _) => {
+            ApplyResult::Released { outgoing, .. } => {
                 self.transfers.remove(&(outgoing.shard, outgoing.epoch));
                 self.streams.remove(&(outgoing.shard, outgoing.epoch));
                 return;
             }
-            ApplyResult::IncomingAborted(shard, epoch) => {
+            ApplyResult::IncomingAborted { shard, epoch } => {
                 self.pending_chunks.remove(&(*shard, *epoch));
                 return self.send_aborted((*shard, *epoch), ctx);
             }
-            ApplyResult::Adopted(it) => {
-                self.reset_load(group, &it.configuration);
-                return self.end_pause(group, it.configuration.epoch, ctx);
+            ApplyResult::Adopted(transition) => {
+                self.reset_load(group, &transition.configuration);
+                return self.end_pause(group, transition.configuration.epoch, ctx);
             }
             _ => return,
         };
@@ -116,24 +116,24 @@ impl Server {
         let key = (chunk.shard, chunk.epoch);
         if chunk.requested_key.is_none()
             && let Some((from, _)) = self.pending_chunks.remove(&key)
-            && let Some(member) = self.host.member(chunk.to)
+            && let Some(replica) = self.host.member(chunk.to)
         {
-            let store = member.state().store.clone();
+            let store = replica.state().store.clone();
             self.ack_chunk(from, chunk, &store, ctx);
         }
     }
 
     fn ack_dual_write(&mut self, chunk: &Rc<MigrationChunk>, ctx: &mut ProcessContext<'_>) {
-        let Some(member) = self.host.member(chunk.to) else { return };
-        let cursor = member.state().store.copy_cursor(chunk.shard, chunk.epoch);
+        let Some(replica) = self.host.member(chunk.to) else { return };
+        let cursor = replica.state().store.copy_cursor(chunk.shard, chunk.epoch);
         let version = chunk.items.first().map_or(0, |item| item.version.0);
         let predicate =
             |(_, other): &(NodeId, Rc<MigrationChunk>)| Rc::ptr_eq(other, chunk) || other == chunk;
-        let (done, remaining): (Vec<_>, Vec<_>) =
+        let (committed, remaining): (Vec<_>, Vec<_>) =
             core::mem::take(&mut self.incoming_dual_writes).into_iter().partition(predicate);
         self.incoming_dual_writes = remaining;
-        for (to, it) in done {
-            let (group, shard, epoch) = (it.from, it.shard, it.epoch);
+        for (to, write) in committed {
+            let (group, shard, epoch) = (write.from, write.shard, write.epoch);
             let cursor = Box::new(cursor.clone());
             self.send_or_loopback(
                 to,
@@ -161,7 +161,8 @@ impl Server {
         let message = match store.has_received(shard, epoch) {
             true => Message::MigrationComplete { group, shard, epoch },
             false => {
-                let (cursor, target_ready) = (store.copy_cursor(shard, epoch), store.epoch() == epoch);
+                let (cursor, target_ready) =
+                    (store.copy_cursor(shard, epoch), store.epoch() == epoch);
                 Message::ChunkAck { group, shard, epoch, cursor: Box::new(cursor), target_ready }
             }
         };
@@ -172,8 +173,8 @@ impl Server {
     pub(super) fn prune_pending_chunks(&mut self) {
         let mut pending = core::mem::take(&mut self.pending_chunks);
         pending.retain(|(shard, epoch), (_, chunk)| {
-            let member = self.local_leader(chunk.to);
-            member.is_some_and(|it| {
+            let replica = self.local_leader(chunk.to);
+            replica.is_some_and(|it| {
                 let store = &it.state().store;
                 !store.has_received(*shard, *epoch) && store.accepts(chunk)
             })
@@ -238,8 +239,8 @@ impl Server {
     }
 
     fn fetch_key(&mut self, blocked: &BlockedRequest, ctx: &mut ProcessContext<'_>) {
-        let Some(member) = self.local_leader(blocked.group) else { return };
-        let store = &member.state().store;
+        let Some(replica) = self.local_leader(blocked.group) else { return };
+        let store = &replica.state().store;
         let key = blocked.request.operation.key.clone();
         let Some(group) = store.fetch_source(blocked.shard, &key) else { return };
         let epoch = store.epoch();
@@ -256,26 +257,27 @@ impl Server {
         if self.blocked.is_empty() {
             return;
         }
-        let Some(member) = self.host.member(group) else { return };
-        let store = &member.state().store;
-        let waits = |it: &BlockedRequest| match it.epoch {
+        let Some(replica) = self.host.member(group) else { return };
+        let store = &replica.state().store;
+        let is_still_blocked = |it: &BlockedRequest| match it.epoch {
             _ if it.group != group => true,
             Some(epoch) => store.epoch() < epoch || store.awaits(it.shard),
             None => store.fetch_source(it.shard, &it.request.operation.key).is_some(),
         };
-        let (blocked, free): (Vec<BlockedRequest>, Vec<BlockedRequest>) =
-            core::mem::take(&mut self.blocked).into_iter().partition(waits);
+        let (blocked, unblocked): (Vec<BlockedRequest>, Vec<BlockedRequest>) =
+            core::mem::take(&mut self.blocked).into_iter().partition(is_still_blocked);
         self.blocked = blocked;
-        self.tasks.extend(free.into_iter().map(|it| Task::Client(it.client, it.group, it.request)));
+        self.tasks
+            .extend(unblocked.into_iter().map(|it| Task::Client(it.client, it.group, it.request)));
     }
 
     pub(super) fn retry_fetches(&mut self, ctx: &mut ProcessContext<'_>) {
         let now = ctx.now;
         self.blocked.retain(|it| now.since(it.since) < MAX_BLOCK_TIME);
-        for at in 0..self.blocked.len() {
-            if now.since(self.blocked[at].fetched_at) >= RETRY_INTERVAL {
-                self.blocked[at].fetched_at = now;
-                let blocked = self.blocked[at].clone();
+        for index in 0..self.blocked.len() {
+            if now.since(self.blocked[index].fetched_at) >= RETRY_INTERVAL {
+                self.blocked[index].fetched_at = now;
+                let blocked = self.blocked[index].clone();
                 self.fetch_key(&blocked, ctx);
             }
         }

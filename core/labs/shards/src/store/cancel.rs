@@ -75,11 +75,11 @@ mod tests {
             1 => Vec::from([(SHARD, Rc::new(ShardData::default()))]),
             _ => Vec::new(),
         };
-        let (first, preload_node, bugs) = (config(1, 1), NodeId(0), BugSet::default());
+        let (initial_config, preload_node, bugs) = (config(1, 1), NodeId(0), BugSet::default());
         let mut store = GroupStore::default();
         store.init(&GroupBootstrap {
             group: GroupId(group),
-            initial_config: first,
+            initial_config: initial_config,
             shards,
             preload_node,
             bugs,
@@ -90,28 +90,32 @@ mod tests {
 
     #[test]
     fn abort_before_cutover_keeps_serving() {
-        let (mut old, mut new) = (bootstrapped(1), bootstrapped(2));
-        assert!(new.abort_incoming(SHARD, 2));
+        let (mut source, mut target) = (bootstrapped(1), bootstrapped(2));
+        assert!(target.abort_incoming(SHARD, 2));
         assert_eq!(
-            (old.abort_outgoing(SHARD, 2), old.abort_outgoing(SHARD, 2)),
+            (source.abort_outgoing(SHARD, 2), source.abort_outgoing(SHARD, 2)),
             (Some(false), None)
         );
         for next in [config(2, 2), config(3, 1)] {
-            assert!(old.adopt(&next).is_some() && new.adopt(&next).is_some());
-            assert!(old.serves(SHARD) && !new.serves(SHARD));
+            assert!(source.adopt(&next).is_some() && target.adopt(&next).is_some());
+            assert!(source.serves(SHARD) && !target.serves(SHARD));
         }
-        assert!(old.is_settled() && new.is_settled());
+        assert!(source.is_settled() && target.is_settled());
     }
 
     #[test]
     fn abort_after_cutover_resumes_serving() {
-        let (mut old, mut new) = (bootstrapped(1), bootstrapped(2));
-        assert!(old.adopt(&config(2, 2)).is_some() && new.adopt(&config(2, 2)).is_some());
-        assert!(!old.serves(SHARD) && new.awaits(SHARD));
-        assert!(new.abort_incoming(SHARD, 2) && new.is_settled());
+        let (mut source, mut target) = (bootstrapped(1), bootstrapped(2));
+        assert!(source.adopt(&config(2, 2)).is_some() && target.adopt(&config(2, 2)).is_some());
+        assert!(!source.serves(SHARD) && target.awaits(SHARD));
+        assert!(target.abort_incoming(SHARD, 2) && target.is_settled());
         // The source may already have adopted the configuration that returns the shard.
-        assert!(old.adopt(&config(3, 1)).is_some() && old.awaits(SHARD));
-        assert_eq!(old.abort_outgoing(SHARD, 2), Some(true));
-        assert!(old.serves(SHARD) && old.is_settled() && old.outgoing_shards().next().is_none());
+        assert!(source.adopt(&config(3, 1)).is_some() && source.awaits(SHARD));
+        assert_eq!(source.abort_outgoing(SHARD, 2), Some(true));
+        assert!(
+            source.serves(SHARD)
+                && source.is_settled()
+                && source.outgoing_shards().next().is_none()
+        );
     }
 }

@@ -47,7 +47,7 @@ impl IncomingShard {
         }
         for version in self.dual_write_versions.keys() {
             if is_next_version(self.cursor.from_version, *version) {
-                (self.cursor.upto_version, self.cursor.from_version) = (*version, version + 1);
+                (self.cursor.to_version, self.cursor.from_version) = (*version, version + 1);
             }
         }
         let from = self.cursor.from_version;

@@ -22,10 +22,11 @@ impl TxnStepResult {
     /// The committed item and its commit timestamp.
     #[must_use]
     pub fn written(&self) -> Option<(Item, MvccTimestamp)> {
-        let (TxnStatus::Committed(at, version), Some(lock)) = (self.status, &self.lock) else {
+        let (TxnStatus::Committed(commit_ts, version), Some(lock)) = (self.status, &self.lock)
+        else {
             return None;
         };
-        Some((Item { key: lock.key.clone(), version, value: lock.value.clone() }, at))
+        Some((Item { key: lock.key.clone(), version, value: lock.value.clone() }, commit_ts))
     }
 
     /// True if a leader, rather than the client, released the lock.
@@ -38,7 +39,7 @@ impl TxnStepResult {
 
 /// True if the read observed `key` or its absence.
 fn covers(operation: &Op, outcome: &Outcome, key: &Key) -> bool {
-    match (outcome, operation.verb) {
+    match (outcome, operation.kind) {
         (Outcome::Rows(rows), OpKind::Scan(count)) => {
             key.text() >= rows.from.text()
                 && rows.next.as_ref().is_none_or(|next| key.text() < next.text())
@@ -63,7 +64,11 @@ impl GroupStore {
         locked.flat_map(|(_, it)| it.data.locks())
     }
 
-    pub fn step(&mut self, request: &Rc<ClientRequest>, step: &TxnStep) -> ApplyResult {
+    pub fn apply_txn_step(
+        &mut self,
+        request: &Rc<ClientRequest>,
+        apply_txn_step: &TxnStep,
+    ) -> ApplyResult {
         let shard = self.shard_for(request);
         let is_available =
             self.serves(shard) && self.fetch_source(shard, &request.operation.key).is_none();
@@ -71,7 +76,7 @@ impl GroupStore {
             return ApplyResult::NotServed(shard);
         };
         self.had_lock = true;
-        match Rc::make_mut(&mut local.data).step(request, step) {
+        match Rc::make_mut(&mut local.data).apply_txn_step(request, apply_txn_step) {
             Ok((status, lock)) => ApplyResult::TxnStep(Rc::new(TxnStepResult {
                 shard,
                 request: request.clone(),
@@ -88,7 +93,7 @@ impl GroupStore {
     pub fn check_read_locks(&self, request: &ClientRequest, result: ApplyResult) -> ApplyResult {
         let conflict = match &result {
             ApplyResult::Read(read) => {
-                self.locks().find(|it| it.min_commit_ts <= read.at && read.covers(&it.key))
+                self.locks().find(|it| it.min_commit_ts <= read.read_ts && read.covers(&it.key))
             }
             ApplyResult::Executed { outcome: rows @ Outcome::Rows(_), .. } => {
                 self.locks().find(|it| covers(&request.operation, rows, &it.key))

@@ -11,7 +11,7 @@ use shardlab_runtime::client::{Op, OpKind, Outcome, ScanRows};
 pub struct SnapshotRead {
     pub shard: ShardId,
     pub operation: Op,
-    pub at: MvccTimestamp,
+    pub read_ts: MvccTimestamp,
     /// Refused if `read_ts` is below the GC horizon.
     pub outcome: Outcome,
     pub horizon: MvccTimestamp,
@@ -19,7 +19,7 @@ pub struct SnapshotRead {
 
 impl core::hash::Hash for SnapshotRead {
     fn hash<H: core::hash::Hasher>(&self, state: &mut H) {
-        (self.shard, self.at, &self.outcome).hash(state);
+        (self.shard, self.read_ts, &self.outcome).hash(state);
     }
 }
 
@@ -28,22 +28,22 @@ impl GroupStore {
     pub fn read_at(
         &mut self,
         request: &ClientRequest,
-        at: MvccTimestamp,
+        read_ts: MvccTimestamp,
     ) -> Result<SnapshotRead, ShardId> {
         let (shard, key) = (self.shard_for(request), &request.operation.key);
-        let next = self.end_key(shard);
+        let end_key = self.end_key(shard);
         let is_available = self.serves(shard) && self.fetch_source(shard, key).is_none();
         let local = self.shards.get_mut(&shard).filter(|_| is_available).ok_or(shard)?;
         let data = Rc::make_mut(&mut local.data);
-        let found = match request.operation.verb {
+        let found = match request.operation.kind {
             OpKind::Scan(_) if matches!(local.phase, ShardPhase::Fetching(_)) => return Err(shard),
-            OpKind::Scan(count) => data.scan_at(key, count, at).map(|items| {
-                Outcome::Rows(ScanRows::new(key, items, next, Vec::from([shard.0.into()])))
+            OpKind::Scan(count) => data.scan_at(key, count, read_ts).map(|items| {
+                Outcome::Rows(ScanRows::new(key, items, end_key, Vec::from([shard.0.into()])))
             }),
-            _ => data.get_at(key, at),
+            _ => data.get_at(key, read_ts),
         };
         let (outcome, horizon) = (found.unwrap_or(Outcome::Refused), data.window().gc_horizon);
-        Ok(SnapshotRead { shard, operation: request.operation.clone(), at, outcome, horizon })
+        Ok(SnapshotRead { shard, operation: request.operation.clone(), read_ts, outcome, horizon })
     }
 
     #[must_use]
@@ -56,7 +56,7 @@ impl GroupStore {
     /// Returns the number of versions dropped.
     pub fn collect_garbage(&mut self, horizon: MvccTimestamp) -> u64 {
         let window = ReadWindow { gc_horizon: horizon, max_read_ts: horizon };
-        let old = self.shards.values_mut().filter(|it| it.data.history_size().0 > 0);
-        old.map(|it| Rc::make_mut(&mut it.data).advance_window(window)).sum()
+        let with_history = self.shards.values_mut().filter(|it| it.data.history_size().0 > 0);
+        with_history.map(|it| Rc::make_mut(&mut it.data).advance_window(window)).sum()
     }
 }

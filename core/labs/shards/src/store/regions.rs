@@ -19,25 +19,30 @@ impl GroupStore {
 
     pub(super) fn apply_split_or_merge(&mut self, next: &Configuration) {
         match next.reason {
-            ConfigChange::Split(old, new, _) => self.split(old, new, next),
-            ConfigChange::Merge(left, absorbed) => self.merge(left, absorbed),
+            ConfigChange::Split { left: old, right: new, .. } => self.split(old, new, next),
+            ConfigChange::Merge { left, absorbed } => self.merge(left, absorbed),
             _ => {}
         }
     }
 
     fn split(&mut self, old: ShardId, new: ShardId, next: &Configuration) {
-        let Some((first, _)) = next.regions.as_ref().and_then(|it| it.bounds(new)) else { return };
+        let Some((split_key, _)) = next.regions.as_ref().and_then(|it| it.bounds(new)) else {
+            return;
+        };
         let Some(local) = self.shards.get_mut(&old) else { return };
-        let (left, right) = local.data.split_at(first);
+        let (left, right) = local.data.split_at(split_key);
         let right =
-            if self.bugs.contains(Bug::SplitForgets) { right.without_dedup() } else { right };
+            if self.bugs.contains(Bug::SplitLosesDedup) { right.without_dedup() } else { right };
+        let right = if self.bugs.contains(Bug::SplitLosesReadTimestamp) {
+            right.without_read_ts()
+        } else {
+            right
+        };
         let right =
-            if self.bugs.contains(Bug::SplitUnseals) { right.without_read_ts() } else { right };
-        let right =
-            if self.bugs.contains(Bug::SplitUnlocks) { right.without_locks() } else { right };
+            if self.bugs.contains(Bug::SplitLosesLocks) { right.without_locks() } else { right };
         local.data = Rc::new(left);
-        let part = LocalShard { phase: local.phase, data: Rc::new(right) };
-        self.shards.insert(new, part);
+        let right_shard = LocalShard { phase: local.phase, data: Rc::new(right) };
+        self.shards.insert(new, right_shard);
     }
 
     fn merge(&mut self, left: ShardId, absorbed: ShardId) {

@@ -12,27 +12,27 @@ impl GroupStore {
     /// `None` for the last region and under hash sharding.
     pub(super) fn end_key(&self, shard: ShardId) -> Option<Key> {
         let regions = self.configuration()?.regions.as_ref()?;
-        regions.bounds(shard)?.1.map(|first| Key::new(first))
+        regions.bounds(shard)?.1.map(|key| Key::new(key))
     }
 
     /// Returns `None` unless `shard` is complete here.
     pub(super) fn scan(&mut self, shard: ShardId, from: &Key, count: u16) -> Option<Outcome> {
         let regions = self.configuration()?.regions.as_ref();
-        let next = self.end_key(shard);
+        let end_key = self.end_key(shard);
         let complete = self
             .shards()
             .filter(|(id, it)| self.serves(*id) && !matches!(it.phase, ShardPhase::Fetching(_)));
-        let parts = complete.filter(|(id, _)| regions.is_none() || *id == shard);
-        let parts: Vec<ShardId> = parts.map(|(id, _)| id).collect();
-        if !parts.contains(&shard) {
+        let scanned_shards = complete.filter(|(id, _)| regions.is_none() || *id == shard);
+        let scanned_shards: Vec<ShardId> = scanned_shards.map(|(id, _)| id).collect();
+        if !scanned_shards.contains(&shard) {
             return None;
         }
         let mut items = Vec::new();
-        for part in &parts {
-            let data = Rc::make_mut(&mut self.shards.get_mut(part)?.data);
+        for scanned in &scanned_shards {
+            let data = Rc::make_mut(&mut self.shards.get_mut(scanned)?.data);
             scan::merge(&mut items, &data.scan(from, count), count);
         }
-        let parts = parts.iter().map(|part| part.0.into()).collect();
-        Some(Outcome::Rows(ScanRows::new(from, items, next, parts)))
+        let scanned_shards = scanned_shards.iter().map(|scanned| scanned.0.into()).collect();
+        Some(Outcome::Rows(ScanRows::new(from, items, end_key, scanned_shards)))
     }
 }

@@ -11,10 +11,10 @@ use shardlab_storage::{Item, Value, Version};
 const SHARD: ShardId = ShardId(0);
 
 fn awaiting_target() -> GroupStore {
-    let configuration = |number, owner| {
+    let configuration = |epoch, owner| {
         let (owners, groups) = (Rc::from([Some(GroupId(owner))]), Rc::default());
         Rc::new(Configuration {
-            epoch: number,
+            epoch: epoch,
             reason: ConfigChange::Initial,
             owners,
             groups,
@@ -22,11 +22,11 @@ fn awaiting_target() -> GroupStore {
             topology: crate::topology::Topology::default(),
         })
     };
-    let (first, shards, bugs) = (configuration(1, 1), Vec::new(), BugSet::default());
+    let (initial_config, shards, bugs) = (configuration(1, 1), Vec::new(), BugSet::default());
     let mut store = GroupStore::default();
     store.init(&GroupBootstrap {
         group: GroupId(2),
-        initial_config: first,
+        initial_config: initial_config,
         shards,
         preload_node: NodeId(0),
         bugs,
@@ -36,10 +36,10 @@ fn awaiting_target() -> GroupStore {
     store
 }
 
-fn loaded() -> ShardData {
-    let item = |at: u64| Item {
-        key: Key::new(&alloc::format!("k{at}")),
-        version: Version(at),
+fn preloaded_shard() -> ShardData {
+    let item = |index: u64| Item {
+        key: Key::new(&alloc::format!("k{index}")),
+        version: Version(index),
         value: Value::Text("v".into()),
     };
     ShardData::from_items((1..=30).map(item).collect::<Vec<_>>().iter())
@@ -51,16 +51,18 @@ fn next_chunk(
     strategy: MigrationStrategy,
     max_bytes: u64,
 ) -> MigrationChunk {
-    let (after, source) =
+    let (start, source) =
         (store.copy_cursor(SHARD, 2), CopySource { data, stream: None, first_dual_write: None });
-    let batch =
-        strategy.protocol().next_batch(source, &after, true, max_bytes).expect("strategy should produce a batch");
+    let batch = strategy
+        .protocol()
+        .next_batch(source, &start, true, max_bytes)
+        .expect("strategy should produce a batch");
     let chunk = MigrationChunk {
         shard: SHARD,
         epoch: 2,
         from: GroupId(1),
         to: GroupId(2),
-        start: after,
+        start: start,
         end: batch.end,
         items: batch.items.into(),
         backdated: Vec::new(),
@@ -77,24 +79,24 @@ fn next_chunk(
 
 #[test]
 fn client_state_is_chunked_idempotently() {
-    let mut data = loaded();
+    let mut data = preloaded_shard();
     for client in 0..90 {
         let key = Key::new(&alloc::format!("of{client}"));
-        let lock = TxnStep::Prewrite(key.clone(), Rc::default());
-        let what =
-            Op { verb: OpKind::Put, key, value: Some(Value::Text("v".into())), expected: None };
-        let call = ClientRequest {
+        let prewrite = TxnStep::Prewrite { primary: key.clone(), unresolved: Rc::default() };
+        let operation =
+            Op { kind: OpKind::Put, key, value: Some(Value::Text("v".into())), expected: None };
+        let request = ClientRequest {
             client,
             op: 1,
-            operation: what,
+            operation: operation,
             region: None,
             timestamp: None,
             step: None,
         };
         match client % 3 {
-            0 => drop(data.apply(&call)),
-            1 => drop(data.step(&call, &lock)),
-            _ => drop(data.step(&call, &TxnStep::RollBack)),
+            0 => drop(data.apply(&request)),
+            1 => drop(data.apply_txn_step(&request, &prewrite)),
+            _ => drop(data.apply_txn_step(&request, &TxnStep::RollBack)),
         }
     }
     for (seed, (strategy, ..)) in (0..100).zip(STRATEGIES.iter().cycle()) {
@@ -115,8 +117,8 @@ fn client_state_is_chunked_idempotently() {
             let chunk = next_chunk(&store, &data, *strategy, max_bytes);
             assert!(chunk.bytes() <= 24 + 2 * max_bytes && sent.len() < 500, "{strategy:?}");
             sent.push(Rc::new(chunk));
-            for at in [rng.below(sent.len() as u64) as usize, sent.len() - 1, sent.len() - 1] {
-                store.install(&sent[at]);
+            for index in [rng.below(sent.len() as u64) as usize, sent.len() - 1, sent.len() - 1] {
+                store.install(&sent[index]);
             }
         }
         let received = &store.shard(SHARD).expect("target should hold the shard").data;
@@ -130,13 +132,13 @@ fn client_state_is_chunked_idempotently() {
 
 #[test]
 fn checksum_mismatch_restarts_copy() {
-    let data = loaded();
+    let data = preloaded_shard();
     for strategy in [MigrationStrategy::StopCopy, MigrationStrategy::OnDemand] {
-        let (mut store, mut is_lost, mut mismatches) = (awaiting_target(), false, 0);
+        let (mut store, mut dropped_item, mut mismatches) = (awaiting_target(), false, 0);
         while !store.has_received(SHARD, 2) {
             let mut chunk = next_chunk(&store, &data, strategy, 100);
-            if let Some((_, others)) = chunk.items.split_last().filter(|_| !is_lost) {
-                (chunk.items, is_lost) = (others.into(), true);
+            if let Some((_, others)) = chunk.items.split_last().filter(|_| !dropped_item) {
+                (chunk.items, dropped_item) = (others.into(), true);
             }
             let result = store.install(&Rc::new(chunk)).expect("target should accept the chunk");
             mismatches += u32::from(matches!(result, InstallResult::ChecksumMismatch));

@@ -4,9 +4,9 @@
 
 use shardlab_base::Time;
 use shardlab_lab_shards::Process;
-use shardlab_lab_shards::fact::{self, ShardMachineView};
+use shardlab_lab_shards::inspect::{self, ShardMachineView};
 use shardlab_runtime::session::Session;
-use shardlab_runtime::session::fact::TimelineLane;
+use shardlab_runtime::session::view_model::TimelineLane;
 use shardlab_testkit::{assert_holds, metric, run_headless, scale};
 
 use crate::LABS;
@@ -28,25 +28,32 @@ expect   settled
 ";
 
 /// Timed to race with the end of the copy.
-const CANCELLED: &str = "at 1030ms cancel-move s0\n";
+const CANCEL_COMMAND: &str = "at 1030ms cancel-move s0\n";
 
 const STRATEGIES: [&str; 5] = ["stop-copy", "catch-up", "on-demand", "dual-write", "atomic-slot"];
 
 /// Event times during the migration, and the source, target and controller leaders.
 fn crash_points(session: &Session) -> (Vec<Time>, [String; 3]) {
     let events = session.events(0, session.event_count());
-    let leads = |group: &str| {
+    let leader_of = |group: &str| {
         let text = format!("leads {group}, ");
-        let mut last = events.iter().rev().filter(|it| it.text.contains(&text));
-        last.next().unwrap_or_else(|| panic!("no leader was elected for {group}")).node_name.clone()
+        let mut elections = events.iter().rev().filter(|it| it.text.contains(&text));
+        elections
+            .next()
+            .unwrap_or_else(|| panic!("no leader was elected for {group}"))
+            .node_name
+            .clone()
     };
     let first = events.iter().position(|it| it.kind == "configured" && it.at >= Time(1_000_000));
     let last = events.iter().rposition(|it| ["shard-deleted", "move-cancelled"].contains(&it.kind));
-    let (first, last) = (first.expect("migration should start"), last.expect("migration should finish or be cancelled"));
+    let (first, last) = (
+        first.expect("migration should start"),
+        last.expect("migration should finish or be cancelled"),
+    );
     let mut times: Vec<Time> = events[first..=last].iter().map(|it| it.at).collect();
     times.push(Time(events[last].at.0 + 1));
     times.dedup();
-    (times, [leads("g1"), leads("g2"), leads("the controller")])
+    (times, [leader_of("g1"), leader_of("g2"), leader_of("the controller")])
 }
 
 fn crash_scenarios(strategy: &str, extra: &str) -> Vec<String> {
@@ -69,7 +76,7 @@ fn crash_scenarios(strategy: &str, extra: &str) -> Vec<String> {
 fn migration_survives_crash_at_each_step() {
     let step = scale::step(997, 113);
     for (strategy, extra) in
-        STRATEGIES.into_iter().flat_map(|strategy| [(strategy, ""), (strategy, CANCELLED)])
+        STRATEGIES.into_iter().flat_map(|strategy| [(strategy, ""), (strategy, CANCEL_COMMAND)])
     {
         let scenarios = crash_scenarios(strategy, extra);
         assert!(scenarios.len() > 150, "{strategy}: too few crash points");
@@ -84,7 +91,7 @@ fn run_script(lines: &str) -> Session {
 }
 
 #[test]
-fn the_leader_of_a_group_has_a_name_and_is_restarted_under_it() {
+fn group_leader_selector_restarts_the_crashed_node() {
     for group in ["g1", "g3", "g4", "controller"] {
         let fault = format!("at 2s crash {group}.leader\nat 3s restart {group}.leader");
         let mut session =
@@ -96,13 +103,22 @@ fn the_leader_of_a_group_has_a_name_and_is_restarted_under_it() {
         );
         let mut machines = |millis: u64| {
             session.seek(Time(millis * 1_000));
-            session.views::<Process>().find_map(fact::store).expect("scenario should have a sharded store").machines
+            session
+                .views::<Process>()
+                .find_map(inspect::store)
+                .expect("scenario should have a sharded store")
+                .machines
         };
-        let leads = |it: &&ShardMachineView| {
+        let is_leader = |it: &&ShardMachineView| {
             it.replicas.iter().any(|it| it.group.ends_with(group) && it.is_leader)
         };
-        let leader = machines(1_999).iter().find(leads).expect("group should have a leader").name.clone();
-        assert!(machines(2_900).iter().find(leads).is_some_and(|next| next.name != leader));
+        let leader = machines(1_999)
+            .iter()
+            .find(is_leader)
+            .expect("group should have a leader")
+            .name
+            .clone();
+        assert!(machines(2_900).iter().find(is_leader).is_some_and(|next| next.name != leader));
         let events = session.events(0, u32::MAX).into_iter();
         let faults = events.filter(|it| it.lane == TimelineLane::Fault && it.at.0 % 1_000_000 == 0);
         let affected: Vec<_> = faults.filter(|it| it.at.0 > 0).map(|it| it.node_name).collect();
@@ -111,7 +127,7 @@ fn the_leader_of_a_group_has_a_name_and_is_restarted_under_it() {
 }
 
 #[test]
-fn a_message_of_a_leader_can_be_dropped() {
+fn drop_accepts_group_leader_selector() {
     let session = run_script("every 1ms from 1s until 1100ms drop g1.leader -> n2");
     assert!(metric(&session, "lost-messages") > 0);
     let warnings = run_script("at 1s drop controller.leader -> n1").runtime_warnings();
@@ -127,8 +143,11 @@ fn group_used_as_node_warns_once() {
         ("at 1s move s1 to n2", "`n2` is not a replica group"),
     ] {
         let session = run_script(line);
-        let all = [session.diagnostics(), session.runtime_warnings()].concat();
-        assert!(all.len() == 1 && all[0].message.contains(expected), "{line}: {all:?}");
+        let diagnostics = [session.diagnostics(), session.runtime_warnings()].concat();
+        assert!(
+            diagnostics.len() == 1 && diagnostics[0].message.contains(expected),
+            "{line}: {diagnostics:?}"
+        );
     }
     assert_eq!(run_script("group g9: n1 n2\nat 1s crash g9\nat 2s leave g1").diagnostics(), []);
     let mistyped =

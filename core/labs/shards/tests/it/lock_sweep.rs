@@ -7,8 +7,14 @@ use crate::LABS;
 use crate::region_sweep;
 
 /// Coverage counters that guard against vacuous passes.
-const COUNTS: [&str; 6] =
-    ["committed-pairs", "lock-conflicts", "locks-rolled-forward", "locks-rolled-back", "locks-split", "locks-moved"];
+const COUNTERS: [&str; 6] = [
+    "committed-pairs",
+    "lock-conflicts",
+    "locks-rolled-forward",
+    "locks-rolled-back",
+    "locks-split",
+    "locks-moved",
+];
 
 /// Cycles through skewed snapshot reads, MVCC and no MVCC. A client always crashes.
 fn scenario(seed: u64, extra: &str) -> String {
@@ -31,8 +37,11 @@ fn scenario(seed: u64, extra: &str) -> String {
 fn run_scenario(text: &str) -> ([u64; 6], Vec<String>) {
     let session = run_headless(LABS, text);
     let mut violated = violations(&session);
-    violated.extend((counters(&session, ["checksum-mismatches"]) != [0]).then(|| "migration checksum mismatch".into()));
-    (counters(&session, COUNTS), violated)
+    violated.extend(
+        (counters(&session, ["checksum-mismatches"]) != [0])
+            .then(|| "migration checksum mismatch".into()),
+    );
+    (counters(&session, COUNTERS), violated)
 }
 
 #[test]
@@ -44,9 +53,10 @@ fn transactions_are_atomic_and_release_locks() {
 
 #[test]
 fn atomic_under_hash_sharding_and_replica_moves() {
-    let mut moved = 0;
+    let mut migrated_locks = 0;
     for seed in scale::seeds(6, 1..=30).into_iter().filter(|seed| seed % 3 > 0) {
-        let store = ["8 shards, balance count", "3 regions, balance group-per-shard"][seed as usize % 2];
+        let store =
+            ["8 shards, balance count", "3 regions, balance group-per-shard"][seed as usize % 2];
         let text = scenario(seed, "");
         let is_kept = |line: &&str| {
             !line.starts_with("shards") && !line.contains("\"k0") && !line.contains("\"k1")
@@ -56,22 +66,22 @@ fn atomic_under_hash_sharding_and_replica_moves() {
             format!("shards 5 machines, 2 groups, {store}, pairs 80%\n{}\n", lines.join("\n"));
         let (counts, violated) = run_scenario(&text);
         assert!(counts[0] > 10 && violated.is_empty(), "{text}\n{counts:?} {violated:?}");
-        moved += counts[5];
+        migrated_locks += counts[5];
     }
-    assert!(scale::is_replay() || moved > 0);
+    assert!(scale::is_replay() || migrated_locks > 0);
 }
 
 #[test]
 #[ignore = "full tier: searches seeds for bugs that `tests/bugs` pins"]
 fn finds_split_that_drops_locks() {
     let text = |seed| scenario(seed, "bug split-loses-locks\n");
-    let shows = |seed: &u64| {
+    let exposes_bug = |seed: &u64| {
         let violated = run_scenario(&text(*seed)).1;
         ["atomic-pairs", "linearizable"]
             .iter()
             .all(|invariant| violated.iter().any(|it| it.contains(invariant)))
     };
-    let seed = (1..=60).find(shows).expect("one of 60 seeds should expose the bug");
+    let seed = (1..=60).find(exposes_bug).expect("one of 60 seeds should expose the bug");
     println!("failing scenario:\n{}---", text(seed));
     // The scenario must pass without the bug.
     assert_eq!(run_scenario(&scenario(seed, "")).1, Vec::<String>::new());
@@ -86,7 +96,7 @@ fn run_verdicts(text: &str) -> Vec<shardlab_runtime::session::Verdict> {
 }
 
 #[test]
-fn a_lock_is_resolved_while_its_primary_is_served_two_owners_back() {
+fn lock_resolves_while_primary_lags_two_migrations() {
     let verdicts = run_verdicts(
         "\
 network latency 2ms
@@ -115,11 +125,11 @@ fn commit_counts_both_keys_and_rollback_is_untested() {
     let store =
         "network latency 20ms\nat 2s c1: put a 1 and put x 1\nend 4s\nshards 4 shards, poll 10ms";
     assert_eq!(run_verdicts(&format!("{store}\nexpect keys = 2\n"))[0].holds, Some(true));
-    let back =
+    let rolled_back =
         run_verdicts(&format!("{store}, lock-ttl 10ms\nexpect atomic-pairs\nexpect failed = 2\n"));
-    assert!(back[0].is_untested() && back[1].holds == Some(true), "{back:?}");
-    let then = "lock-ttl 10ms\nwhen failed c2: put y 1\nexpect keys = 1";
-    assert_eq!(run_verdicts(&format!("{store}, {then}\n"))[0].holds, Some(true));
+    assert!(rolled_back[0].is_untested() && rolled_back[1].holds == Some(true), "{rolled_back:?}");
+    let extra = "lock-ttl 10ms\nwhen failed c2: put y 1\nexpect keys = 1";
+    assert_eq!(run_verdicts(&format!("{store}, {extra}\n"))[0].holds, Some(true));
 }
 
 #[test]
@@ -147,15 +157,17 @@ expect atomic-pairs"
 
 #[test]
 fn rejects_unsupported_transactions() {
-    let is_refused = |what: &str| {
-        let session = Session::open(LABS, &format!("shards 2 regions\nat 1s c1: {what}\nend 2s\n"));
+    let is_rejected = |operation: &str| {
+        let session =
+            Session::open(LABS, &format!("shards 2 regions\nat 1s c1: {operation}\nend 2s\n"));
         session
             .diagnostics()
             .iter()
             .any(|it| !it.is_warning && it.message.contains("two distinct keys"))
     };
-    assert!(!is_refused("put x 1 and delete y"));
-    for what in ["put x 1 and put x 2", "put x 1 and get y", "put x 1 and put y 1 and put z 1"] {
-        assert!(is_refused(what), "{what}");
+    assert!(!is_rejected("put x 1 and delete y"));
+    for operation in ["put x 1 and put x 2", "put x 1 and get y", "put x 1 and put y 1 and put z 1"]
+    {
+        assert!(is_rejected(operation), "{operation}");
     }
 }

@@ -1,12 +1,12 @@
 //! Integration tests of `shardlab-lab-shards`.
 
-mod courses;
 mod crash_points;
 mod lock_sweep;
 mod metrics;
 mod migration_sweep;
 mod region_sweep;
 mod regressions;
+mod upstream_suites;
 
 use shardlab_runtime::lab::Registry;
 use shardlab_testkit::bugs;

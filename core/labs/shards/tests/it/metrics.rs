@@ -3,7 +3,7 @@
 use shardlab_base::{Duration, Time};
 use shardlab_lab_shards::configuration::Configuration;
 use shardlab_lab_shards::heat::{HeatCell, HeatMap};
-use shardlab_lab_shards::{Process, fact};
+use shardlab_lab_shards::{Process, inspect};
 use shardlab_runtime::session::{EventView, Session, TraceDiff, TraceDiffStatus};
 use shardlab_testkit::{events, metric_millionths, run, violations};
 
@@ -18,8 +18,10 @@ fn run_checked(text: &str) -> Session {
 }
 
 fn configurations(session: &Session) -> Vec<Configuration> {
-    let metrics =
-        session.views::<Process>().find_map(|it| it.lab_metrics()).expect("scenario should have a sharded store");
+    let metrics = session
+        .views::<Process>()
+        .find_map(|it| it.lab_metrics())
+        .expect("scenario should have a sharded store");
     metrics.configurations.iter().map(|(_, it)| (**it).clone()).collect()
 }
 
@@ -41,16 +43,18 @@ fn catch_up_downtime_is_at_most_two_rtts_and_a_sync() {
 /// Clients learn of the second migration when the first ends, long before its source stops serving.
 #[test]
 fn routes_to_source_during_migration() {
-    let seconds = ["move s2 to g3", "move s0 to g3", "leave g2"];
+    let second_commands = ["move s2 to g3", "move s0 to g3", "leave g2"];
     for strategy in ["catch-up", "dual-write", "atomic-slot", "on-demand", "catch-up, forward"] {
-        for (second, mix) in seconds.into_iter().zip(["40% put", "30% put 10% scan", "40% put"]) {
+        for (second_command, mix) in
+            second_commands.into_iter().zip(["40% put", "30% put 10% scan", "40% put"])
+        {
             // With on-demand migration, scans block until all keys arrive.
             let mix = if strategy == "on-demand" { "40% put" } else { mix };
             run_checked(&format!(
                 "network latency 1ms..3ms, bandwidth 2MB/s\n\
                  shards 9 machines, 3 groups, 6 shards, snapshot every 10MB, moves {strategy}\nload 600 keys, values 1kB\n\
                  at 500ms traffic t: 40/s, 60% get {mix}, keys uniform of 100, 4 clients\n\
-                 at 900ms throttle-moves 60kB/s\nat 1s move s0 to g2\nat 1500ms {second}\nend 10s\n\
+                 at 900ms throttle-moves 60kB/s\nat 1s move s0 to g2\nat 1500ms {second_command}\nend 10s\n\
                  expect linearizable\nexpect shard-moves >= 2\nexpect failed = 0\nexpect p999 < 400ms\n"
             ));
         }
@@ -78,20 +82,20 @@ fn routes_despite_lagging_target_or_silent_source() {
 /// Rolling source crashes force clients to refresh their configuration.
 #[test]
 fn falls_back_to_source_when_target_is_down() {
-    let scenario = |seed: u32, strategy: &str, then: &str| {
+    let scenario = |seed: u32, strategy: &str, extra: &str| {
         run_checked(&format!(
             "seed {seed}\nnetwork latency 1ms..3ms\nload 100 keys \"k{{n3}}\"\n\
              shards 6 machines, 2 groups, 1 shard, moves {strategy}, timeout 100ms, deadline 2s\n\
              traffic c: 60/s, 50% get 50% put, keys uniform of 100, 5 clients\nat 1s crash n4 n5 n6\nat 1500ms move s0 to g2\n\
              at 2s crash n1\nat 2500ms restart n1\nat 3s crash n2\nat 3500ms restart n2\nat 4s crash n3\nat 4500ms restart n3\n\
-             end 14s\nexpect linearizable\nexpect available > 95%\n{then}\n"
+             end 14s\nexpect linearizable\nexpect available > 95%\n{extra}\n"
         ))
     };
     for (seed, strategy) in (1..).zip(["catch-up", "atomic-slot", "catch-up, forward"]) {
         scenario(seed, strategy, "expect shard-moves = 0\nexpect failed = 0");
         // Once the migration completes, clients no longer need the source.
-        let back = "at 7s restart n4 n5 n6\nat 10s crash n1 n2 n3\nexpect shard-moves = 1\nexpect failed = 0";
-        scenario(seed, strategy, back);
+        let recovery = "at 7s restart n4 n5 n6\nat 10s crash n1 n2 n3\nexpect shard-moves = 1\nexpect failed = 0";
+        scenario(seed, strategy, recovery);
     }
 }
 
@@ -109,11 +113,11 @@ fn scan_ignores_breaker_of_unneeded_group() {
 
 #[test]
 fn stale_fallback_does_not_block_client() {
-    let scenario = |strategy: &str, then: &str| {
+    let scenario = |strategy: &str, extra: &str| {
         run_checked(&format!(
             "seed 1\nnetwork latency 1ms..3ms\nload 100 keys \"k{{n3}}\"\n\
              shards 3 machines, 3 groups, 1 shard, 1 replica, moves {strategy}, timeout 100ms, deadline 2s\n\
-             traffic c: 20/s, 50% get 50% put, keys uniform of 100, 2 clients\nat 500ms move s0 to g2\n{then}\n\
+             traffic c: 20/s, 50% get 50% put, keys uniform of 100, 2 clients\nat 500ms move s0 to g2\n{extra}\n\
              end 8s\nexpect linearizable\nexpect shard-moves = 1\nexpect failed = 0\n"
         ))
     };
@@ -128,15 +132,15 @@ fn stale_fallback_does_not_block_client() {
 
 #[test]
 fn stop_copy_obeys_throttle_and_pause() {
-    let moved = |commands: &str, downtime: &str| {
+    let assert_downtime = |commands: &str, downtime: &str| {
         run_checked(&format!(
             "network latency 1ms, bandwidth 2MB/s\nshards 6 machines, 2 groups, 2 shards, snapshot every 10MB, moves stop-copy\n\
              load 200 keys, values 2kB\nat 1s move s0 to g2\n{commands}end 5s\nexpect shard-moves = 1\nexpect shard-downtime {downtime}\n"
         ));
     };
-    moved("", "< 500ms");
-    moved("at 500ms throttle-moves 100kB/s\n", "in 1500ms..3s");
-    moved(
+    assert_downtime("", "< 500ms");
+    assert_downtime("at 500ms throttle-moves 100kB/s\n", "in 1500ms..3s");
+    assert_downtime(
         "at 500ms throttle-moves 100kB/s\nat 1500ms pause-move s0\nat 4500ms throttle-moves off\nat 4500ms resume-move s0\n",
         "> 3s",
     );
@@ -144,7 +148,7 @@ fn stop_copy_obeys_throttle_and_pause() {
 
 /// As one chunk, the deduplication table would starve the target's heartbeats on every attempt.
 #[test]
-fn a_shard_with_a_thousand_clients_moves_over_a_slow_wire() {
+fn shard_with_many_clients_migrates_over_slow_link() {
     for strategy in ["stop-copy", "catch-up", "on-demand", "dual-write", "atomic-slot, pairs 30%"] {
         run_checked(&format!(
             "network latency 5ms, bandwidth 50kB/s\nshards 6 machines, 2 groups, 1 shard, moves {strategy}\nload 20 keys\n\
@@ -219,17 +223,18 @@ fn throttled_chunk_follows_leader_hint() {
 #[test]
 fn partitioned_leader_counts_as_outage() {
     let load = "load 100 keys\ntraffic c: 50/s, 100% put, 20 clients\nend 6s";
-    let alone =
-        format!("shards 3 machines, 3 groups, 3 shards, 1 replica\n{load}\nat 2s partition n3 | others");
+    let unreplicated = format!(
+        "shards 3 machines, 3 groups, 3 shards, 1 replica\n{load}\nat 2s partition n3 | others"
+    );
     run_checked(&format!(
-        "{alone}\nexpect write-outage = 4s\nexpect unserved = 1\nexpect keys-affected > 20%"
+        "{unreplicated}\nexpect write-outage = 4s\nexpect unserved = 1\nexpect keys-affected > 20%"
     ));
     run_checked(&format!(
-        "{alone}\nat 4s heal\nexpect write-outage = 2s\nexpect unserved = 0\nexpect affected-directly > 1%"
+        "{unreplicated}\nat 4s heal\nexpect write-outage = 2s\nexpect unserved = 0\nexpect affected-directly > 1%"
     ));
-    for (cut, outage) in [("g1.leader | others", "in 100ms..1s"), ("n4 | others", "= 0ms")] {
+    for (partition, outage) in [("g1.leader | others", "in 100ms..1s"), ("n4 | others", "= 0ms")] {
         run_checked(&format!(
-            "shards 3 machines, 1 group\n{load}\nat 2s partition {cut}\nexpect write-outage {outage}\nexpect unserved = 0"
+            "shards 3 machines, 1 group\n{load}\nat 2s partition {partition}\nexpect write-outage {outage}\nexpect unserved = 0"
         ));
     }
 }
@@ -251,14 +256,20 @@ fn balancer_converges_under_uniform_load() {
         "shards 3 machines, 3 groups, 4 regions, balance load\nload 400 keys \"u{n4}\"\n\
          traffic c: 300/s, 100% get, keys uniform of 400, 20 clients\nend 60s\nexpect group-load > 1.3",
     );
-    let metrics =
-        session.views::<Process>().find_map(|it| it.lab_metrics()).expect("scenario should have a sharded store");
-    assert!(metrics.moves.iter().all(|it| it.decided_at < Time(15_000_000)), "{:?}", metrics.moves);
+    let metrics = session
+        .views::<Process>()
+        .find_map(|it| it.lab_metrics())
+        .expect("scenario should have a sharded store");
+    assert!(
+        metrics.migrations.iter().all(|it| it.decided_at < Time(15_000_000)),
+        "{:?}",
+        metrics.migrations
+    );
 }
 
 #[test]
-fn every_scan_that_is_refused_is_counted_also_where_calls_are_forwarded() {
-    let mut all = 0;
+fn rejected_scans_are_counted_with_forwarding() {
+    let mut total_rejected = 0;
     for seed in 1..=6 {
         let session = run(
             LABS,
@@ -273,13 +284,13 @@ fn every_scan_that_is_refused_is_counted_also_where_calls_are_forwarded() {
             .filter(|it| matches!(it.category, shardlab_runtime::session::EventCategory::Sent(_)))
             .count() as i64;
         assert_eq!(metric_millionths(&session, "wrong-shard-errors"), refused * 1_000_000);
-        all += refused;
+        total_rejected += refused;
     }
-    assert!(all > 0);
+    assert!(total_rejected > 0);
 }
 
 #[test]
-fn no_call_is_refused_where_calls_are_forwarded() {
+fn forwarding_prevents_rejections() {
     for strategy in ["stop-copy", "catch-up", "on-demand", "dual-write", "atomic-slot"] {
         run_checked(&(migration_scenario(1, strategy) + "expect wrong-shard-errors > 0\n"));
         // No request timed out either.
@@ -291,29 +302,31 @@ fn no_call_is_refused_where_calls_are_forwarded() {
 /// Five groups share three nodes under 50 closed-loop clients, while a 4 MB copy spans the
 /// measurement.
 #[test]
-fn groups_that_do_not_move_lose_less_than_a_twentieth_of_their_throughput() {
-    let done = |extra: &str| {
+fn migration_costs_other_groups_at_most_5_percent_throughput() {
+    let completed_ops = |extra: &str| {
         let session = run_checked(&format!(
             "network latency 1ms..3ms, bandwidth 100MB/s\nnode message 20us, entry 2us\n\
              shards 3 machines, 5 groups, 5 shards, snapshot every 100MB, moves catch-up\nload 5000 keys, values 4kB\n\
              at 500ms traffic c: closed, 50% get 50% put, keys uniform of 500, values 50B, 50 clients\n{extra}end 2s\n"
         ));
-        let metrics =
-            session.views::<Process>().find_map(|it| it.lab_metrics()).expect("scenario should have a sharded store");
-        let at_rest = metrics.heat.since(Time(1_000_000)).filter(|(shard, _)| shard.0 >= 2);
-        at_rest.map(|(_, count)| count.completed).sum::<u32>()
+        let metrics = session
+            .views::<Process>()
+            .find_map(|it| it.lab_metrics())
+            .expect("scenario should have a sharded store");
+        let unmoved = metrics.heat.since(Time(1_000_000)).filter(|(shard, _)| shard.0 >= 2);
+        unmoved.map(|(_, count)| count.completed).sum::<u32>()
     };
     let (baseline, moving) =
-        (done(""), done("at 600ms move s0 to g2\nexpect migration-rate > 2MB\n"));
+        (completed_ops(""), completed_ops("at 600ms move s0 to g2\nexpect migration-rate > 2MB\n"));
     println!("{baseline} operations without the move, {moving} with it");
     assert!(baseline > 2_000 && moving * 100 >= baseline * 95);
 }
 
 #[test]
-fn the_heat_map_has_all_the_time_that_machines_worked() {
-    for parts in ["4 shards", "4 regions"] {
+fn heat_map_accounts_for_all_cpu_time() {
+    for sharding in ["4 shards", "4 regions"] {
         let session = run_checked(&format!(
-            "node message 30us\nshards 3 machines, 2 groups, {parts}\nload 60 keys\n\
+            "node message 30us\nshards 3 machines, 2 groups, {sharding}\nload 60 keys\n\
              at 1s traffic c: 200/s, 50% get 50% put, keys zipf 1.2, 8 clients\nat 1500ms move s0 to g2\nend 2s"
         ));
         let view = session.views::<Process>().next().expect("scenario should have a sharded store");
@@ -323,18 +336,20 @@ fn the_heat_map_has_all_the_time_that_machines_worked() {
             .iter()
             .map(|row| row.counts.iter().copied().fold(HeatCell::default(), HeatCell::combine));
         let rows: Vec<HeatCell> = rows.collect();
-        let argmax = |of: fn(&HeatCell) -> u64| (0..rows.len()).max_by_key(|at| of(&rows[*at]));
+        let argmax = |value_of: fn(&HeatCell) -> u64| {
+            (0..rows.len()).max_by_key(|row| value_of(&rows[*row]))
+        };
         assert_eq!(
             argmax(|it| it.service_time.0),
             argmax(|it| u64::from(it.reads + it.writes)),
-            "{parts}"
+            "{sharding}"
         );
         let total = rows.iter().fold(map.overhead, |total, it| total + it.service_time);
-        let is_worked_on =
+        let is_storage_delivery =
             |it: &EventView| it.kind == "delivered" && ["n1", "n2", "n3"].contains(&&*it.node_name);
-        let messages = events(&session).into_iter().filter(is_worked_on).count() as u64;
-        assert_eq!(total, Duration(30 * messages), "{parts}");
-        assert!(Duration::ZERO < map.overhead && map.overhead < total, "{parts}");
+        let messages = events(&session).into_iter().filter(is_storage_delivery).count() as u64;
+        assert_eq!(total, Duration(30 * messages), "{sharding}");
+        assert!(Duration::ZERO < map.overhead && map.overhead < total, "{sharding}");
     }
 }
 
@@ -375,7 +390,7 @@ fn snapshot_scan_is_consistent_across_groups() {
 }
 
 #[test]
-fn old_versions_count_for_the_size_of_a_region() {
+fn old_versions_count_towards_region_size() {
     let text = |extra: &str| {
         format!(
             "shards 3 machines, 2 groups, 1 region, split-size 8kB, split-load 1000/s{extra}\nload 20 keys, values 100B\n\
@@ -387,27 +402,31 @@ fn old_versions_count_for_the_size_of_a_region() {
 }
 
 #[test]
-fn replicas_stay_in_three_racks_while_they_are_spread_repaired_and_drained() {
+fn rack_diversity_survives_balancing_repair_and_drain() {
     let session = run_checked(
         "network latency 1ms..3ms\nshards 9 machines, 1 group, 1 region, split-load 40/s, balance group-per-shard\n\
          rack r1: n1 n2 n3\nrack r2: n4 n5 n6\nrack r3: n7 n8 n9\nload 200 keys\ntraffic c: 120/s, 10 clients\n\
          at 10s drain n1\nat 14s crash n4\nend 26s\nexpect linearizable\nexpect group-count > 2\nexpect replica-moves > 1\n",
     );
-    let all = configurations(&session);
-    for group in all.iter().flat_map(|it| it.groups.iter()) {
+    let configs = configurations(&session);
+    for group in configs.iter().flat_map(|it| it.groups.iter()) {
         let mut racks: Vec<u32> = group.machines.iter().map(|it| it.0 / 3).collect();
         racks.sort_unstable();
         assert_eq!(racks, [0, 1, 2], "{group:?}");
     }
-    let mut last = all[all.len() - 1].groups.iter().flat_map(|it| it.machines.iter());
-    assert!(last.all(|it| ![0, 3].contains(&it.0)));
+    let mut final_nodes =
+        configs[configs.len() - 1].groups.iter().flat_map(|it| it.machines.iter());
+    assert!(final_nodes.all(|it| ![0, 3].contains(&it.0)));
 }
 
 #[test]
-fn a_machine_that_cannot_be_drained_says_why_until_another_one_comes() {
+fn blocked_drain_reports_reason_until_node_joins() {
     let text = "shards 3 machines, 2 groups, 2 shards, balance group-per-shard\nat 1s drain n1\n";
     let store = |session: &Session| {
-        session.views::<Process>().find_map(fact::store).expect("scenario should have a sharded store")
+        session
+            .views::<Process>()
+            .find_map(inspect::store)
+            .expect("scenario should have a sharded store")
     };
     let stuck = store(&run_checked(&format!("{text}end 8s\nexpect not settled\n")));
     assert!(
@@ -415,17 +434,17 @@ fn a_machine_that_cannot_be_drained_says_why_until_another_one_comes() {
         "{stuck:?}"
     );
     let recovered = store(&run_checked(&format!("{text}at 4s join n7\nend 12s\nexpect settled\n")));
-    let takes_part = |name: &str| recovered.groups.iter().any(|it| it.name == name && it.is_member);
+    let is_member = |name: &str| recovered.groups.iter().any(|it| it.name == name && it.is_member);
+    assert!(!recovered.machines[0].replicas.iter().any(|it| is_member(&it.group)), "{recovered:?}");
+    let diagnostics = Session::open(LABS, "shards 3 machines\nat 1s drain n1\n").diagnostics();
     assert!(
-        !recovered.machines[0].replicas.iter().any(|it| takes_part(&it.group)),
-        "{recovered:?}"
+        diagnostics.iter().any(|it| it.message.contains("balance group-per-shard")),
+        "{diagnostics:?}"
     );
-    let refused = Session::open(LABS, "shards 3 machines\nat 1s drain n1\n").diagnostics();
-    assert!(refused.iter().any(|it| it.message.contains("balance group-per-shard")), "{refused:?}");
 }
 
 #[test]
-fn a_machine_is_drained_when_its_replicas_are_gone_and_waits_for_no_other_group() {
+fn drain_requires_replica_removal_and_ignores_unrelated_groups() {
     run_checked(
         "shards 2 machines, 1 group, 1 region, 1 replica, balance group-per-shard\nat 2s drain n1\nat 2100ms crash n2\nend 9s\nexpect not settled",
     );
@@ -441,8 +460,8 @@ fn restores_diversity_and_avoids_drained_nodes() {
     run_checked(&format!(
         "{store}at 5s undrain n2\nat 10s crash r2\nend 12s\nexpect unserved = 0\nexpect replica-moves = 2"
     ));
-    let all = configurations(&run_checked(&format!("{store}at 5s join g2\nend 6s")));
-    let mut joined = all.iter().flat_map(|it| &it.groups[1..]).peekable();
+    let configs = configurations(&run_checked(&format!("{store}at 5s join g2\nend 6s")));
+    let mut joined = configs.iter().flat_map(|it| &it.groups[1..]).peekable();
     assert!(joined.peek().is_some() && joined.all(|it| it.machines.iter().all(|node| node.0 > 1)));
 }
 
@@ -452,23 +471,23 @@ fn a_reader_whose_clock_is_far_ahead_does_not_hide_later_writes() {
         "shards 3 machines, 1 region, balance off, versions 3s\nskew c2 60s\nat 1s c1: put x old\nat 2s c2: get x by snapshot\n\
          at 3s c1: put x new\nat 4s c1: get x by snapshot\nend 5s\nexpect stable-snapshots\nexpect linearizable",
     );
-    let refused =
+    let diagnostics =
         Session::open(LABS, "shards 3 machines\nat 1s c1: get x by snapshot\n").diagnostics();
-    assert!(refused.iter().any(|it| it.message.contains("require MVCC")), "{refused:?}");
+    assert!(diagnostics.iter().any(|it| it.message.contains("require MVCC")), "{diagnostics:?}");
 }
 
 /// Traces retain only envelope summaries. These runs first differ in the bootstrap payload, which
 /// summaries omit.
 #[test]
-fn a_what_if_differs_at_the_first_envelope_with_another_content() {
+fn trace_diff_detects_differing_envelope_payload() {
     let text = "shards 3 machines, 1 group, 1 shard\nend 1s\n";
     let session = run_checked(text);
     let mut comparison = TraceDiff::new(&session, &format!("{text}bug lose-dedup\n"));
     let found = std::iter::repeat_with(|| comparison.step(&session, 10_000))
         .find(|it| !matches!(it, TraceDiffStatus::InProgress(_)));
     let Some(TraceDiffStatus::Diverged(first)) = found else { panic!("{found:?}") };
-    assert_eq!(first.here, first.there);
-    assert!(first.here.as_ref().is_some_and(|it| it.text.contains("append: g1")), "{first:?}");
+    assert_eq!(first.ours, first.theirs);
+    assert!(first.ours.as_ref().is_some_and(|it| it.text.contains("append: g1")), "{first:?}");
 }
 
 #[test]

@@ -46,14 +46,14 @@ const FORCE_VERIFY: &str = "# verified\n";
 
 fn random_commands(seed: u64, groups: u64, shards: u64) -> String {
     let mut rng = Rng::derive(seed, 0x7368);
-    let (mut text, mut at) = (String::new(), 1_000);
+    let (mut text, mut at_ms) = (String::new(), 1_000);
     // A scenario must introduce a group before removing it.
     for group in groups + 1..=groups + 2 {
-        at += rng.between(100, 1_000);
-        writeln!(text, "at {at}ms join g{group}").expect("writing to a String cannot fail");
+        at_ms += rng.between(100, 1_000);
+        writeln!(text, "at {at_ms}ms join g{group}").expect("writing to a String cannot fail");
     }
-    while at < 16_000 {
-        at += rng.between(20, 1_500);
+    while at_ms < 16_000 {
+        at_ms += rng.between(20, 1_500);
         let group = rng.between(1, groups + 2);
         let shard = rng.below(shards);
         let command = match rng.below(4) {
@@ -61,9 +61,9 @@ fn random_commands(seed: u64, groups: u64, shards: u64) -> String {
             1 => format!("leave g{group}"),
             _ => format!("move s{shard} to g{group}"),
         };
-        writeln!(text, "at {at}ms {command}").expect("writing to a String cannot fail");
+        writeln!(text, "at {at_ms}ms {command}").expect("writing to a String cannot fail");
         if command.starts_with("move") {
-            text += &random_intervention(&mut rng, at, shard);
+            text += &random_intervention(&mut rng, at_ms, shard);
         }
     }
     // Resume again at the end: commands are lost while all controllers are down.
@@ -76,17 +76,17 @@ fn random_commands(seed: u64, groups: u64, shards: u64) -> String {
 }
 
 /// Sometimes cancels, pauses or throttles a migration.
-fn random_intervention(rng: &mut Rng, at: u64, shard: u64) -> String {
-    let soon = at + rng.between(1, 80);
-    let later = soon + rng.between(50, 900);
+fn random_intervention(rng: &mut Rng, at_ms: u64, shard: u64) -> String {
+    let start_ms = at_ms + rng.between(1, 80);
+    let end_ms = start_ms + rng.between(50, 900);
     match rng.below(8) {
-        0 | 1 => format!("at {soon}ms cancel-move s{shard}\n"),
-        2 => format!("at {soon}ms pause-move s{shard}\nat {later}ms resume-move s{shard}\n"),
+        0 | 1 => format!("at {start_ms}ms cancel-move s{shard}\n"),
+        2 => format!("at {start_ms}ms pause-move s{shard}\nat {end_ms}ms resume-move s{shard}\n"),
         3 => format!(
-            "at {soon}ms pause-move s{shard}\nat {later}ms cancel-move s{shard}\n\
-             at {later}ms resume-move s{shard}\n"
+            "at {start_ms}ms pause-move s{shard}\nat {end_ms}ms cancel-move s{shard}\n\
+             at {end_ms}ms resume-move s{shard}\n"
         ),
-        4 => format!("at {at}ms throttle-moves 2kB/s\nat {later}ms throttle-moves off\n"),
+        4 => format!("at {at_ms}ms throttle-moves 2kB/s\nat {end_ms}ms throttle-moves off\n"),
         _ => String::new(),
     }
 }
@@ -112,15 +112,17 @@ fn scenario(seed: u64, extra: &str) -> String {
 
 fn run_seed(seed: u64, extra: &str) -> ([u64; 5], Vec<String>) {
     let session = run_headless(LABS, &scenario(seed, extra));
-    let names = ["shard-moves", "operations", "cancelled-moves", "verified-moves", "checksum-mismatches"];
+    let names =
+        ["shard-moves", "operations", "cancelled-moves", "verified-moves", "checksum-mismatches"];
     (counters(&session, names), violations(&session))
 }
 
 #[test]
 fn migrations_neither_lose_nor_leak_data() {
     let seeds = scale::seeds(8, 1..=100);
-    let [moves, operations, cancelled, verified, bad] = sweep(&seeds, |seed| run_seed(seed, ""));
-    assert_eq!(bad, 0, "copies differed from their source");
+    let [moves, operations, cancelled, verified, mismatches] =
+        sweep(&seeds, |seed| run_seed(seed, ""));
+    assert_eq!(mismatches, 0, "copies differed from their source");
     if !scale::is_replay() {
         let runs = seeds.len() as u64;
         assert!(moves > runs * 5 && operations > runs * 300);
@@ -158,7 +160,9 @@ fn finds_each_planted_bug() {
 
 #[test]
 fn verification_repairs_lossy_migration() {
-    for (bug_name, strategy) in [("early-dual-write-ack", "dual-write"), ("early-cutover", "atomic-slot")] {
+    for (bug_name, strategy) in
+        [("early-dual-write-ack", "dual-write"), ("early-cutover", "atomic-slot")]
+    {
         let bug = format!("bug {bug_name}\n{FORCE_VERIFY}");
         let mut runs = (1..=120)
             .filter(|seed| scenario(*seed, "").contains(strategy))
@@ -172,12 +176,12 @@ fn verification_repairs_lossy_migration() {
 }
 
 #[test]
-fn the_cells_of_a_heat_map_have_the_operations_that_they_count() {
-    for parts in ["6 shards", "3 regions"] {
+fn heat_map_counts_match_listed_operations() {
+    for sharding in ["6 shards", "3 regions"] {
         let mut session = Session::open(
             LABS,
             &format!(
-                "shards 3 machines, 2 groups, {parts}, deadline 1s\nload 60 keys\n\
+                "shards 3 machines, 2 groups, {sharding}, deadline 1s\nload 60 keys\n\
              at 1s traffic c: 100/s, 50% get 50% put, 8 clients\nat 2s crash n1\nat 2s crash n2\n\
              at 4s restart n1\nat 6s stop-traffic c\nend 8s"
             ),
@@ -188,25 +192,31 @@ fn the_cells_of_a_heat_map_have_the_operations_that_they_count() {
             map.rows
                 .iter()
                 .flat_map(|row| &row.counts)
-                .fold(HeatCell::default(), |all, it| all.combine(*it))
+                .fold(HeatCell::default(), |total, it| total.combine(*it))
         };
-        let whole = HeatMap::build(view, (8, 4), None).expect("heat map should exist");
-        let all = sum(&whole);
-        assert!(all.failed > 10 && all.completed > 100, "{parts}: {all:?}");
-        let last = whole.columns() - 1;
+        let full_map = HeatMap::build(view, (8, 4), None).expect("heat map should exist");
+        let total = sum(&full_map);
+        assert!(total.failed > 10 && total.completed > 100, "{sharding}: {total:?}");
+        let last_column = full_map.columns() - 1;
         let (mut zoomed, mut listed) = (HeatCell::default(), 0);
-        for row in 0..whole.rows.len() {
-            let area = whole.area([0, row], [last, row]).expect("area should be within the map");
-            assert_eq!(whole.cells(&area), [0..last + 1, row..row + 1]);
-            zoomed = zoomed
-                .combine(sum(&HeatMap::build(view, (8, 4), Some(&area)).expect("heat map should exist")));
-            let slowest = session.explain(|past| {
-                let found = operations(past, view, &area, 3);
+        for row in 0..full_map.rows.len() {
+            let area =
+                full_map.area([0, row], [last_column, row]).expect("area should be within the map");
+            assert_eq!(full_map.cells(&area), [0..last_column + 1, row..row + 1]);
+            zoomed = zoomed.combine(sum(
+                &HeatMap::build(view, (8, 4), Some(&area)).expect("heat map should exist")
+            ));
+            let slowest = session.explain(|history| {
+                let found = operations(history, view, &area, 3);
                 listed += found.0;
                 found.1
             });
             assert!(slowest.len() == 3 && slowest[0].text.contains(" after "), "{slowest:?}");
         }
-        assert_eq!((zoomed, listed), (all, (all.completed + all.failed) as usize), "{parts}");
+        assert_eq!(
+            (zoomed, listed),
+            (total, (total.completed + total.failed) as usize),
+            "{sharding}"
+        );
     }
 }

@@ -3,7 +3,7 @@
 use std::fmt::Write;
 
 use shardlab_base::Rng;
-use shardlab_lab_shards::{Process, fact};
+use shardlab_lab_shards::{Process, inspect};
 use shardlab_testkit::{bugs, counters, run, run_headless, scale, sweep, violations};
 
 use crate::LABS;
@@ -38,9 +38,9 @@ const STRATEGIES: [&str; 5] = ["stop-copy", "catch-up", "on-demand", "dual-write
 
 fn random_commands(seed: u64) -> String {
     let mut rng = Rng::derive(seed, 0x7267);
-    let (mut text, mut at) = (String::new(), 1_000);
-    while at < 13_000 {
-        at += rng.between(20, 1_200);
+    let (mut text, mut at_ms) = (String::new(), 1_000);
+    while at_ms < 13_000 {
+        at_ms += rng.between(20, 1_200);
         let (key, shard, group) = (rng.below(12), rng.below(8), rng.between(1, 2));
         let command = match rng.below(8) {
             0..3 => format!("split \"k{key:02}\""),
@@ -48,7 +48,7 @@ fn random_commands(seed: u64) -> String {
             5 => format!("cancel-move s{shard}"),
             _ => format!("move s{shard} to g{group}"),
         };
-        writeln!(text, "at {at}ms {command}").expect("writing to a String cannot fail");
+        writeln!(text, "at {at_ms}ms {command}").expect("writing to a String cannot fail");
     }
     text
 }
@@ -72,7 +72,10 @@ fn run_seed(seed: u64, extra: &str) -> ([u64; 4], Vec<String>) {
 fn run_scenario(text: &str) -> ([u64; 4], Vec<String>) {
     let session = run_headless(LABS, text);
     let mut violated = violations(&session);
-    violated.extend((counters(&session, ["checksum-mismatches"]) != [0]).then(|| "migration checksum mismatch".into()));
+    violated.extend(
+        (counters(&session, ["checksum-mismatches"]) != [0])
+            .then(|| "migration checksum mismatch".into()),
+    );
     (counters(&session, ["region-splits", "region-merges", "shard-moves", "operations"]), violated)
 }
 
@@ -99,9 +102,10 @@ fn finds_each_region_bug() {
 
 /// Adds snapshot reads, scans and clock skew.
 pub(crate) fn mvcc_scenario(seed: u64, extra: &str) -> String {
-    let (ago, verify) = ([0, 300, 900][(seed % 7 % 3) as usize], extra.is_empty() && seed % 11 < 5);
+    let (staleness_ms, verify) =
+        ([0, 300, 900][(seed % 7 % 3) as usize], extra.is_empty() && seed % 11 < 5);
     let options = format!(
-        ", versions 1s, reads snapshot {ago}ms ago{}{}, moves",
+        ", versions 1s, reads snapshot {staleness_ms}ms ago{}{}, moves",
         if verify { ", verify" } else { "" },
         if seed % 13 < 6 { ", forward" } else { "" }
     );
@@ -122,8 +126,9 @@ fn snapshots_are_consistent() {
 fn finds_each_mvcc_bug() {
     for bug_name in ["lose-versions", "lose-read-timestamps", "split-loses-read-timestamps"] {
         let text = |seed| mvcc_scenario(seed, &format!("bug {bug_name}\n"));
-        let found = (1..=60)
-            .find(|seed| run_scenario(&text(*seed)).1.iter().any(|it| it.contains("stable-snapshots")));
+        let found = (1..=60).find(|seed| {
+            run_scenario(&text(*seed)).1.iter().any(|it| it.contains("stable-snapshots"))
+        });
         println!("{bug_name}: found with seed {found:?}");
         let seed = found.unwrap_or_else(|| panic!("no seed exposed {bug_name}"));
         bugs::assert_shrinks_when_soaking(LABS, &text(seed));
@@ -185,13 +190,13 @@ const GROUP_PER_SHARD: [(&str, usize); 3] = [
 #[test]
 fn leader_and_replica_moves_lose_no_data() {
     let seeds = scale::seeds(4, 1..=9);
-    let (mut leaders, mut replicas) = (0, 0);
+    let (mut leader_moves, mut replica_moves) = (0, 0);
     for seed in seeds {
-        let (store, copies) = GROUP_PER_SHARD[seed as usize % GROUP_PER_SHARD.len()];
+        let (store, replication_factor) = GROUP_PER_SHARD[seed as usize % GROUP_PER_SHARD.len()];
         let mixes = [
             "crash tear pause partition join",
             FAULT_MIXES[2],
-            if copies > 1 { "wipe crash partition" } else { "crash" },
+            if replication_factor > 1 { "wipe crash partition" } else { "crash" },
         ];
         let scenario =
             TEMPLATE.replace("MIX", mixes[seed as usize / GROUP_PER_SHARD.len() % mixes.len()]);
@@ -204,26 +209,37 @@ fn leader_and_replica_moves_lose_no_data() {
         );
         let drain =
             ["", "at 5s drain n1\n", "at 3s drain n2\nat 9s undrain n2\n", ""][seed as usize % 4];
-        let text =
-            format!("seed {seed}\n{store}, balance group-per-shard, moves {strategy}\n{scenario}{drain}");
+        let text = format!(
+            "seed {seed}\n{store}, balance group-per-shard, moves {strategy}\n{scenario}{drain}"
+        );
         let mut session = run(LABS, &text);
         let violated =
             session.verdicts().into_iter().find(|it| it.holds != Some(true) && !it.is_untested());
         assert_eq!(violated, None, "{text}");
         for metric in session.final_metrics() {
-            leaders += if metric.name == "leader-moves" { metric.value / 1_000_000 } else { 0 };
-            replicas += if metric.name == "replica-moves" { metric.value / 1_000_000 } else { 0 };
+            leader_moves +=
+                if metric.name == "leader-moves" { metric.value / 1_000_000 } else { 0 };
+            replica_moves +=
+                if metric.name == "replica-moves" { metric.value / 1_000_000 } else { 0 };
         }
         // Every member group ends with one shard and no surplus replica.
         session.seek(session.end());
-        let fact =
-            session.views::<Process>().next().and_then(fact::store).expect("scenario should have a sharded store");
-        for group in fact.groups.iter().filter(|it| it.is_member) {
-            let all = fact.machines.iter().flat_map(|it| &it.replicas);
-            let actual = all.filter(|it| it.group == group.name).count();
-            assert_eq!((group.tiles.len(), actual), (1, copies), "{} in\n{text}", group.name);
+        let view = session
+            .views::<Process>()
+            .next()
+            .and_then(inspect::store)
+            .expect("scenario should have a sharded store");
+        for group in view.groups.iter().filter(|it| it.is_member) {
+            let all_replicas = view.machines.iter().flat_map(|it| &it.replicas);
+            let actual = all_replicas.filter(|it| it.group == group.name).count();
+            assert_eq!(
+                (group.tiles.len(), actual),
+                (1, replication_factor),
+                "{} in\n{text}",
+                group.name
+            );
         }
     }
-    println!("{leaders} leaders and {replicas} replicas moved");
-    assert!(scale::is_replay() || leaders > 2 && replicas > 2);
+    println!("{leader_moves} leaders and {replica_moves} replicas moved");
+    assert!(scale::is_replay() || leader_moves > 2 && replica_moves > 2);
 }

@@ -18,12 +18,12 @@ fn run_checked(lines: &[&str]) -> Session {
     session
 }
 
-fn count(session: &Session, kind: &str) -> usize {
+fn count_events(session: &Session, kind: &str) -> usize {
     session.events(0, u32::MAX).iter().filter(|it| it.kind == kind).count()
 }
 
 #[test]
-fn a_group_does_not_come_back_on_machines_that_are_off() {
+fn removed_group_is_not_reused_on_down_nodes() {
     run_checked(&[
         "shards 6 machines, 2 groups, 1 region, split-load 40/s, balance group-per-shard",
         "at 4s crash n4 n5 n6",
@@ -35,7 +35,7 @@ fn a_group_does_not_come_back_on_machines_that_are_off() {
 }
 
 #[test]
-fn replicas_leave_a_machine_that_stays_off_and_are_not_made_again_when_it_starts() {
+fn replica_moved_off_down_node_is_not_recreated_on_restart() {
     let session = run_checked(&[
         "shards 4 machines, 1 group, 1 shard, balance group-per-shard",
         CLIENTS,
@@ -49,11 +49,11 @@ fn replicas_leave_a_machine_that_stays_off_and_are_not_made_again_when_it_starts
         "expect replica-moves = 1",
         "expect failed = 0",
     ]);
-    assert_eq!(count(&session, "replica-removed"), 1);
+    assert_eq!(count_events(&session, "replica-removed"), 1);
 }
 
 #[test]
-fn a_steady_load_moves_little_and_a_hand_over_that_fails_is_not_tried_all_the_time() {
+fn steady_load_causes_few_moves_and_failed_transfers_back_off() {
     let store = "shards 5 machines, 7 groups, 7 shards, balance group-per-shard";
     run_checked(&[
         store,
@@ -64,11 +64,11 @@ fn a_steady_load_moves_little_and_a_hand_over_that_fails_is_not_tried_all_the_ti
     ]);
     let store = "shards 3 machines, 3 groups, 3 shards, balance group-per-shard";
     let session = run_checked(&[store, CLIENTS, "at 1s partition n1 | n2", "end 30s"]);
-    assert!(count(&session, "leader-transfer") <= 4);
+    assert!(count_events(&session, "leader-transfer") <= 4);
 }
 
 #[test]
-fn a_breaker_opens_for_a_scan_on_its_way_and_for_a_group_without_a_majority() {
+fn breaker_opens_mid_scan_and_on_quorum_loss() {
     let timeouts = "timeout 200ms, deadline 3s, breaker 2";
     run_checked(&[
         &format!("shards 4 machines, 4 groups, 4 regions, 1 replica, balance off, {timeouts}"),

@@ -26,7 +26,7 @@ const ABORTED: &str =
     "current transaction is aborted, commands ignored until end of transaction block";
 
 /// Locks account 1 from 1 s to 5 s. Statements queued behind a lock waiter time out after 1 s.
-const LOCK: &str = r#"at 1s ann: run "begin; select v from a where id = 1 for update"
+const HOLD_LOCK: &str = r#"at 1s ann: run "begin; select v from a where id = 1 for update"
     at 5s ann: run "commit""#;
 
 /// A finished run over four accounts, one per shard.
@@ -63,18 +63,21 @@ impl Bank {
     /// The results of a client's statements, in order of completion.
     fn results(&self, client: &str) -> Vec<String> {
         let statements = completed(&self.session);
-        let own = statements.iter().filter(|it| &*it.outcome.client == client);
-        own.map(|it| match &it.outcome.result {
-            StatementResult::Done(reply) if reply.columns.is_empty() => reply.command_tag.clone(),
-            StatementResult::Done(reply) => {
-                let values = reply.rows.iter().map(|row| row[0].to_text(Dialect::Postgres));
-                values.collect::<Vec<_>>().join(" ")
-            }
-            StatementResult::Error(error) => error.message.clone(),
-            StatementResult::Silent(_) => TIMEOUT.into(),
-            other => format!("{other:?}"),
-        })
-        .collect()
+        let client_statements = statements.iter().filter(|it| &*it.outcome.client == client);
+        client_statements
+            .map(|statement| match &statement.outcome.result {
+                StatementResult::Done(reply) if reply.columns.is_empty() => {
+                    reply.command_tag.clone()
+                }
+                StatementResult::Done(reply) => {
+                    let values = reply.rows.iter().map(|row| row[0].to_text(Dialect::Postgres));
+                    values.collect::<Vec<_>>().join(" ")
+                }
+                StatementResult::Error(error) => error.message.clone(),
+                StatementResult::TimedOut(_) => TIMEOUT.into(),
+                other => format!("{other:?}"),
+            })
+            .collect()
     }
 
     fn balances(&self) -> String {
@@ -83,9 +86,9 @@ impl Bank {
 
     /// Asserts the final balances, the results of Bob's statements and the checker's verdict.
     #[track_caller]
-    fn assert(&self, balances: &str, bob: &[&str]) {
+    fn assert(&self, balances: &str, bob_results: &[&str]) {
         assert_eq!(self.balances(), balances, "{}", self.scenario);
-        assert_eq!(self.results("bob"), bob, "{}", self.scenario);
+        assert_eq!(self.results("bob"), bob_results, "{}", self.scenario);
         let verdict = &self.session.verdicts()[0];
         assert_eq!(verdict.holds, Some(true), "{}\n{}", self.scenario, verdict.measured);
     }
@@ -192,7 +195,7 @@ fn a_wiped_gateway_does_not_acknowledge_a_lost_commit() {
 #[test]
 fn a_timeout_in_the_queue_aborts_the_transaction() {
     Bank::run(&format!(
-        r#"{LOCK}
+        r#"{HOLD_LOCK}
         at 2s bob: run "begin; {DEBIT}"
         at 3s bob: run "{CREDIT}"
         at 6s bob: run "select 1"
@@ -205,7 +208,7 @@ fn a_timeout_in_the_queue_aborts_the_transaction() {
 fn a_commit_or_rollback_that_times_out_in_the_queue_rolls_back() {
     for end in ["commit", "rollback"] {
         Bank::run(&format!(
-            r#"{LOCK}
+            r#"{HOLD_LOCK}
             at 2s bob: run "begin; {DEBIT}"
             at 3s bob: run "{end}"
             at 6s bob: run "begin; select sum(v) from a; commit""#
@@ -217,7 +220,7 @@ fn a_commit_or_rollback_that_times_out_in_the_queue_rolls_back() {
 #[test]
 fn a_begin_that_times_out_fails_its_own_block_only() {
     Bank::run(&format!(
-        r#"{LOCK}
+        r#"{HOLD_LOCK}
         at 2s bob: run "begin; {DEBIT}; {CREDIT}; commit"
         at 3s bob: run "begin"
         at 3.5s bob: run "{DEBIT}"
@@ -232,7 +235,7 @@ fn a_begin_that_times_out_fails_its_own_block_only() {
 #[test]
 fn a_savepoint_recovers_from_a_timeout() {
     Bank::run(&format!(
-        r#"{LOCK}
+        r#"{HOLD_LOCK}
         at 2s bob: run "begin; {DEBIT}; savepoint s"
         at 3s bob: run "{CREDIT}"
         at 6s bob: run "rollback to s; {CREDIT}; commit""#
@@ -275,29 +278,30 @@ fn a_commit_decision_is_not_retransmitted_before_it_is_durable() {
 /// Three clients send transfers, split randomly into requests, while the gateway keeps crashing.
 fn random_transfers(seed: u64) -> String {
     let mut rng = Rng::derive(seed, 0);
-    let sync = rng.between(1, 40);
-    let mut events = format!("seed {seed}\nnetwork latency 1ms..9ms\ndisk sync {sync}ms\n");
+    let sync_ms = rng.between(1, 40);
+    let mut events = format!("seed {seed}\nnetwork latency 1ms..9ms\ndisk sync {sync_ms}ms\n");
     for client in ["ann", "bob", "cyd"] {
-        let mut at = 1_000;
-        while at < 12_000 {
+        let mut time_ms = 1_000;
+        while time_ms < 12_000 {
             let amount = rng.between(1, 50);
             let [debit, credit] = ['-', '+'].map(|sign| {
                 format!("update a set v = v {sign} {amount} where id = {}", 1 + rng.below(4))
             });
             let statements = ["rollback; begin", &debit, &credit, "commit"];
             for request in statements.chunks(1 + rng.below(4) as usize) {
-                let _ = writeln!(events, r#"at {at}ms {client}: run "{}""#, request.join("; "));
+                let _ =
+                    writeln!(events, r#"at {time_ms}ms {client}: run "{}""#, request.join("; "));
                 let longest_pause = if rng.below(8) == 0 { 2_000 } else { 300 };
-                at += rng.between(1, longest_pause);
+                time_ms += rng.between(1, longest_pause);
             }
         }
     }
-    let mut at = 1_000;
-    while at < 10_000 {
-        at += rng.between(10, 4_000);
-        let _ = writeln!(events, "at {at}ms crash gateway");
-        at += rng.between(1, 300);
-        let _ = writeln!(events, "at {at}ms restart gateway");
+    let mut time_ms = 1_000;
+    while time_ms < 10_000 {
+        time_ms += rng.between(10, 4_000);
+        let _ = writeln!(events, "at {time_ms}ms crash gateway");
+        time_ms += rng.between(1, 300);
+        let _ = writeln!(events, "at {time_ms}ms restart gateway");
     }
     events
 }
@@ -353,10 +357,11 @@ fn a_rejected_begin_does_not_hide_the_block_that_a_savepoint_resumes() {
 
 #[test]
 fn many_lock_waiters_do_not_block_the_lock_holder() {
-    let mut events = LOCK.to_owned();
+    let mut events = HOLD_LOCK.to_owned();
     for client in 0..64 {
-        let at = 2000 + 10 * client;
-        write!(events, "\nat {at}ms p{client}: run \"begin; {DEBIT}; {CREDIT}; commit\"").unwrap();
+        let time_ms = 2000 + 10 * client;
+        write!(events, "\nat {time_ms}ms p{client}: run \"begin; {DEBIT}; {CREDIT}; commit\"")
+            .unwrap();
     }
     assert_eq!(Bank::run(&events).balances(), "-1820 2020 100 100");
 }

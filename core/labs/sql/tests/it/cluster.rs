@@ -8,7 +8,7 @@ use shardlab_lab_sql::Process;
 use shardlab_lab_sql::client::TRANSACTION_LOST;
 use shardlab_lab_sql::command;
 use shardlab_lab_sql::dry_run::{run_on_copy, summarize};
-use shardlab_lab_sql::fact::SqlClusterView;
+use shardlab_lab_sql::inspect::SqlClusterView;
 use shardlab_lab_sql::message::{StatementOutcome, StatementResult};
 use shardlab_lab_sql::metrics::CompletedStatement;
 use shardlab_lab_sql::statement_view::{CompletionStatus, StatementView};
@@ -60,27 +60,30 @@ const QUERIES: [&str; 18] = [
 ];
 
 #[test]
-fn the_simulated_cluster_answers_as_the_native_one() {
+fn simulated_cluster_matches_in_process_cluster() {
     for shards in [1, 2, 3, 8] {
         let mut text = format!("sql {shards} shards\nat 1s ann: run \"{TABLES}\"\n");
         for query in QUERIES {
             let _ = writeln!(text, "ann: run \"{query}\"");
         }
         let session = run_to_end(LABS, &format!("{text}end 30s\nexpect correct-results\n"));
-        let mut native = Cluster::new(Settings { shards, ..Settings::default() });
-        native.run(TABLES).expect("setup should succeed");
+        let mut in_process = Cluster::new(Settings { shards, ..Settings::default() });
+        in_process.run(TABLES).expect("setup should succeed");
         let history = completed(&session);
         let history = &history[history.len() - QUERIES.len()..];
         for (query, statement) in QUERIES.into_iter().zip(history) {
             assert_eq!(&*statement.outcome.text, query);
-            match (&statement.outcome.result, native.run(query)) {
+            match (&statement.outcome.result, in_process.run(query)) {
                 (StatementResult::Done(reply), Ok(expected)) => {
                     let expected = expected.last().expect("a reply");
                     assert_eq!(reply, expected, "{shards} shards: {query}");
                     let cost = &statement.outcome.cost;
-                    let counted = cost.sum(|share| u64::from(share.messages));
-                    assert_eq!(counted, expected.traffic.messages, "{shards} shards: {query}");
-                    assert_eq!(cost.sum(|share| share.bytes), expected.traffic.bytes, "{query}");
+                    let message_count = cost.sum(|entry| u64::from(entry.messages));
+                    assert_eq!(
+                        message_count, expected.traffic.messages,
+                        "{shards} shards: {query}"
+                    );
+                    assert_eq!(cost.sum(|entry| entry.bytes), expected.traffic.bytes, "{query}");
                 }
                 (StatementResult::Error(error), Err(expected)) => {
                     assert_eq!(*error, expected, "{query}");
@@ -99,7 +102,7 @@ fn the_simulated_cluster_answers_as_the_native_one() {
 
 #[test]
 fn sql_errors_have_scenario_spans() {
-    for (line, marked, message) in [
+    for (line, expected_span, message) in [
         ("ann: run \"select 1 frm t\"", "t", "the end of the statement"),
         ("ann: run \"slect 1\"", "slect", "did you mean \"SELECT\"?"),
         ("ann: run \"select 1\" \"from where\"", "where", ""),
@@ -109,10 +112,10 @@ fn sql_errors_have_scenario_spans() {
         ("ann: run", "run", "found end of line"),
     ] {
         let text = format!("sql 2 shards\n{line}\nend 1s\n");
-        let problems = Session::open(LABS, &text).diagnostics();
-        let error = problems.first().unwrap_or_else(|| panic!("expected a diagnostic for `{line}`"));
+        let errors = Session::open(LABS, &text).diagnostics();
+        let error = errors.first().unwrap_or_else(|| panic!("expected a diagnostic for `{line}`"));
         let span = &text[error.start as usize..error.end as usize];
-        assert_eq!(span, marked, "{line}: {}", error.message);
+        assert_eq!(span, expected_span, "{line}: {}", error.message);
         assert!(error.message.contains(message), "{line}: {}", error.message);
     }
 }
@@ -125,33 +128,43 @@ fn view_reports_shard_and_stage_costs() {
         at 3s ann: run \"select m from t\"\nat 4s ann: run \"select n from t where id = 5\"\nend 5s\n";
     let session = run_to_end(LABS, text);
     let history = completed(&session);
-    let shown: Vec<StatementView> = history.iter().skip(2).map(StatementView::new).collect();
-    let [all, refused, one] = shown.as_slice() else { panic!("expected three statements, found {shown:?}") };
+    let views: Vec<StatementView> = history.iter().skip(2).map(StatementView::new).collect();
+    let [scatter_query, failed_query, point_query] = views.as_slice() else {
+        panic!("expected three statements, found {views:?}")
+    };
 
-    assert_eq!((all.status, all.rows), (CompletionStatus::Answered, 60));
+    assert_eq!((scatter_query.status, scatter_query.rows), (CompletionStatus::Succeeded, 60));
     assert_eq!(history[2].cells(0), ["101", "NULL"]);
     let last_window = view_model::result_rows(&session, history[2].seq, 58..67);
     assert_eq!(last_window, [["159", "NULL"], ["160", "NULL"]]);
     assert!(history[2].csv().ends_with("159,\n160,\n"));
-    let parts = all.plan.iter().flat_map(|line| &line.shard_costs);
-    assert!(parts.map(|it| (it.index, it.rows)).eq([(0, 60), (1, 60), (2, 60), (3, 60)]));
-    let offered = |before| command::completions(before, &cluster_view(&session).tables).1;
-    assert_eq!(offered("select 1; SEL"), ["select"]);
-    assert_eq!(offered("select t.i")[0], "id");
-    assert!(offered("select 'i").is_empty() && offered("select ").is_empty());
-    assert_eq!(all.columns[0], ("n".into(), true));
+    let shard_costs = scatter_query.plan.iter().flat_map(|line| &line.shard_costs);
+    assert!(shard_costs.map(|it| (it.index, it.rows)).eq([(0, 60), (1, 60), (2, 60), (3, 60)]));
+    let completions_for = |before| command::completions(before, &cluster_view(&session).tables).1;
+    assert_eq!(completions_for("select 1; SEL"), ["select"]);
+    assert_eq!(completions_for("select t.i")[0], "id");
+    assert!(completions_for("select 'i").is_empty() && completions_for("select ").is_empty());
+    assert_eq!(scatter_query.columns[0], ("n".into(), true));
     let slowest: Vec<&str> =
-        all.shards.iter().filter(|it| it.is_slowest).map(|it| it.name.as_str()).collect();
+        scatter_query.shards.iter().filter(|it| it.is_slowest).map(|it| it.name.as_str()).collect();
     assert_eq!(slowest, ["n3"]);
-    let gathered = all.plan.iter().find_map(|line| line.cost).expect("a gather stage");
-    assert_eq!((gathered.rows, gathered.rows), (240, all.transferred.0), "expected 60 rows per shard");
-    let read: u64 = all.shards.iter().filter_map(|it| it.cost).map(|it| it.rows_scanned).sum();
-    assert_eq!(read, 4_000);
+    let gather_cost = scatter_query.plan.iter().find_map(|line| line.cost).expect("a gather stage");
+    assert_eq!(
+        (gather_cost.rows, gather_cost.rows),
+        (240, scatter_query.transferred.0),
+        "expected 60 rows per shard"
+    );
+    let rows_scanned: u64 =
+        scatter_query.shards.iter().filter_map(|it| it.cost).map(|it| it.rows_scanned).sum();
+    assert_eq!(rows_scanned, 4_000);
 
-    assert_eq!(refused.status, CompletionStatus::Refused);
-    assert!(refused.message.contains("line 1: select m from t"), "{}", refused.message);
-    assert_eq!(one.shards.iter().filter(|it| it.cost.is_some()).count(), 1);
-    assert!(one.shards.iter().all(|it| !it.is_slowest), "a single shard is not marked as slowest");
+    assert_eq!(failed_query.status, CompletionStatus::Failed);
+    assert!(failed_query.message.contains("line 1: select m from t"), "{}", failed_query.message);
+    assert_eq!(point_query.shards.iter().filter(|it| it.cost.is_some()).count(), 1);
+    assert!(
+        point_query.shards.iter().all(|it| !it.is_slowest),
+        "a single shard is not marked as slowest"
+    );
 }
 
 #[test]
@@ -183,23 +196,26 @@ fn writes_are_atomic_across_crashes() {
         end 5s\nexpect correct-results\n";
     let (mut pending, mut applied, mut not_applied) = (0, 0, 0);
     for node in ["n2", "gateway"] {
-        for at in (0..30).map(|step| 2_000_000 + step * 997) {
-            let text = text.replace("CRASH_TIME", &format!("{at}us")).replace("NODE", node);
+        for crash_time_us in (0..30).map(|step| 2_000_000 + step * 997) {
+            let text =
+                text.replace("CRASH_TIME", &format!("{crash_time_us}us")).replace("NODE", node);
             let session = run_to_end(LABS, &text);
             let lines = summaries(&session);
             pending += usize::from(lines.iter().any(|it| it.contains("write pending")));
             assert!(
                 session.verdicts().iter().all(|it| it.holds == Some(true)),
-                "{node} at {at}: {lines:?}"
+                "{node} at {crash_time_us}: {lines:?}"
             );
             let last = completed(&session).pop().expect("a completed statement");
             let StatementResult::Done(reply) = &last.outcome.result else {
-                panic!("{node} at {at}: {lines:?}")
+                panic!("{node} at {crash_time_us}: {lines:?}")
             };
             match reply.rows[0][0] {
                 shardlab_sql::Value::Integer(300) => applied += 1,
                 shardlab_sql::Value::Integer(0) => not_applied += 1,
-                ref other => panic!("{node} at {at}: update was partially applied: {other:?}"),
+                ref other => {
+                    panic!("{node} at {crash_time_us}: update was partially applied: {other:?}")
+                }
             }
         }
     }
@@ -233,7 +249,7 @@ expect   statement-timeouts(eve) >= 0
 fn results_are_correct_under_faults() {
     let seeds = scale::seeds(4, 1..=24);
     let runs = seeds.len() as u64;
-    let mixes = [
+    let fault_mixes = [
         "crash pause partition lose duplicate reorder slow tear",
         "crash",
         "partition one-way lose",
@@ -244,18 +260,18 @@ fn results_are_correct_under_faults() {
     let (mut answered, mut timed_out) = (0_u64, 0_u64);
     for seed in seeds {
         let topology = topologies[(seed % topologies.len() as u64) as usize];
-        let mix = mixes[(seed % mixes.len() as u64) as usize];
+        let fault_mix = fault_mixes[(seed % fault_mixes.len() as u64) as usize];
         let text = format!(
             "seed {seed}\n{}",
-            FAULT_SCENARIO.replace("FAULTS", mix).replace("TOPOLOGY", topology)
+            FAULT_SCENARIO.replace("FAULTS", fault_mix).replace("TOPOLOGY", topology)
         );
         let session = run_to_end(LABS, &text);
         let failures: Vec<_> =
             session.verdicts().into_iter().filter(|it| it.holds != Some(true)).collect();
         assert!(failures.is_empty(), "{text}\n{failures:?}");
         let lines = summaries(&session);
-        let measured = |at: usize| {
-            let measured = session.verdicts()[at].measured.replace(',', "");
+        let measured = |index: usize| {
+            let measured = session.verdicts()[index].measured.replace(',', "");
             measured.split(' ').next().and_then(|it| it.parse::<u64>().ok()).unwrap_or(0)
         };
         answered += measured(0);
@@ -297,20 +313,21 @@ fn global_indexes_and_resharding_survive_faults() {
 
 pub(crate) fn client_results(session: &Session, client: &str) -> Vec<String> {
     let history = completed(session);
-    let own = history.iter().filter(|it| &*it.outcome.client == client);
-    own.map(|it| match &it.outcome.result {
-        StatementResult::Done(reply) if reply.columns.is_empty() => reply.command_tag.clone(),
-        StatementResult::Done(reply) => {
-            let row = |row: &shardlab_sql::value::Row| {
-                let cells = row.iter().map(|it| it.to_text(shardlab_sql::Dialect::Postgres));
-                cells.collect::<Vec<_>>().join(" ")
-            };
-            reply.rows.iter().map(row).collect::<Vec<_>>().join(", ")
-        }
-        StatementResult::Error(error) => error.message.clone(),
-        other => format!("{other:?}"),
-    })
-    .collect()
+    let client_statements = history.iter().filter(|it| &*it.outcome.client == client);
+    client_statements
+        .map(|statement| match &statement.outcome.result {
+            StatementResult::Done(reply) if reply.columns.is_empty() => reply.command_tag.clone(),
+            StatementResult::Done(reply) => {
+                let row = |row: &shardlab_sql::value::Row| {
+                    let cells = row.iter().map(|it| it.to_text(shardlab_sql::Dialect::Postgres));
+                    cells.collect::<Vec<_>>().join(" ")
+                };
+                reply.rows.iter().map(row).collect::<Vec<_>>().join(", ")
+            }
+            StatementResult::Error(error) => error.message.clone(),
+            other => format!("{other:?}"),
+        })
+        .collect()
 }
 
 const ACCOUNTS: &str = "at 1s ann: run \"create table accounts (id int primary key, balance int) shard by range (id) at (2, 3, 4); \
@@ -318,7 +335,7 @@ const ACCOUNTS: &str = "at 1s ann: run \"create table accounts (id int primary k
 
 #[test]
 fn concurrent_updates_follow_the_isolation_level() {
-    for (level, bob, last) in [
+    for (level, bob_result, final_balance) in [
         ("read committed", "UPDATE 1", "120"),
         ("repeatable read", "could not serialize access due to concurrent update", "110"),
     ] {
@@ -336,13 +353,13 @@ fn concurrent_updates_follow_the_isolation_level() {
                 end 20s\nexpect correct-results\n"
                 ),
             );
-            let end = if bob == "UPDATE 1" { "COMMIT" } else { "ROLLBACK" };
+            let end = if bob_result == "UPDATE 1" { "COMMIT" } else { "ROLLBACK" };
             assert_eq!(
                 client_results(&session, "bob"),
-                ["BEGIN", "100", bob, end],
+                ["BEGIN", "100", bob_result, end],
                 "{config}, {level}"
             );
-            assert_eq!(client_results(&session, "carl"), [last], "{config}, {level}");
+            assert_eq!(client_results(&session, "carl"), [final_balance], "{config}, {level}");
             let verdicts = session.verdicts();
             assert!(verdicts.iter().all(|it| it.holds == Some(true)), "{config}: {verdicts:?}");
         }
@@ -351,13 +368,13 @@ fn concurrent_updates_follow_the_isolation_level() {
 
 #[test]
 fn shard_failure_before_prepare_aborts() {
-    let transfer = |faults: &str, from: &str| {
+    let transfer = |faults: &str, read_time: &str| {
         run_to_end(
             LABS,
             &format!(
                 "sql 4 shards, timeout 300ms\n{ACCOUNTS}\
             at 2s ann: run \"begin\"\nat 3s ann: run \"update accounts set balance = balance - id\"\n{faults}\n\
-            at 4s ann: run \"commit\"\nat {from} bob: run \"select sum(balance) from accounts\"\nend 20s\nexpect correct-results\n"
+            at 4s ann: run \"commit\"\nat {read_time} bob: run \"select sum(balance) from accounts\"\nend 20s\nexpect correct-results\n"
             ),
         )
     };
@@ -378,7 +395,7 @@ fn shard_failure_before_prepare_aborts() {
 #[test]
 fn write_lost_on_one_replica_aborts() {
     for node in ["n1", "n2"] {
-        for (then, faults) in
+        for (next_statement, crash_time) in
             [("commit", "2.6s"), ("update accounts set balance = 0 where id = 2", "2.6s")]
         {
             let session = run_to_end(
@@ -386,38 +403,45 @@ fn write_lost_on_one_replica_aborts() {
                 &format!(
                     "sql 1 shards, 2 replicas, timeout 300ms\nnetwork latency 1ms\n{ACCOUNTS}\
                 at 2s ann: run \"begin\"\nat 2.5s ann: run \"update accounts set balance = 500 where id = 1\"\n\
-                at {faults} crash {node}\nat 2.7s restart {node}\nat 3s ann: run \"{then}\"\nat 4s ann: run \"commit\"\n\
+                at {crash_time} crash {node}\nat 2.7s restart {node}\nat 3s ann: run \"{next_statement}\"\nat 4s ann: run \"commit\"\n\
                 at 5s bob: run \"select sum(balance) from accounts\"\nat 6s bob: run \"select sum(balance) from accounts\"\n\
                 end 8s\nexpect correct-results\n"
                 ),
             );
             let ann = client_results(&session, "ann");
-            assert!(ann.iter().any(|it| it.contains("was restarted")), "{node}, {then}: {ann:?}");
-            assert_eq!(client_results(&session, "bob"), ["400", "400"], "{node}, {then}: {ann:?}");
+            assert!(
+                ann.iter().any(|it| it.contains("was restarted")),
+                "{node}, {next_statement}: {ann:?}"
+            );
+            assert_eq!(
+                client_results(&session, "bob"),
+                ["400", "400"],
+                "{node}, {next_statement}: {ann:?}"
+            );
         }
     }
 }
 
 #[test]
 fn unique_key_waiter_does_not_poll() {
-    let wait = |until: &str| {
+    let event_count = |commit_time: &str| {
         let session = run_to_end(
             LABS,
             &format!(
                 "sql 2 shards, timeout 300ms\nnetwork latency 1ms\n{ACCOUNTS}\
             at 2s ann: run \"begin\"\nat 2.1s ann: run \"insert into accounts values (5, 0)\"\n\
-            at 2.2s bob: run \"insert into accounts values (5, 1)\"\nat {until} ann: run \"commit\"\n\
+            at 2.2s bob: run \"insert into accounts values (5, 1)\"\nat {commit_time} ann: run \"commit\"\n\
             end 9s\nexpect correct-results\nexpect shard-reads(bob) < 20\n"
             ),
         );
         let verdicts = session.verdicts();
-        assert!(verdicts.iter().all(|it| it.holds == Some(true)), "{until}: {verdicts:?}");
+        assert!(verdicts.iter().all(|it| it.holds == Some(true)), "{commit_time}: {verdicts:?}");
         let bob = client_results(&session, "bob");
-        assert!(bob[0].contains("duplicate key"), "{until}: {bob:?}");
+        assert!(bob[0].contains("duplicate key"), "{commit_time}: {bob:?}");
         session.events(0, u32::MAX).len()
     };
     // A longer wait causes no extra events.
-    assert_eq!(wait("3s"), wait("8s"));
+    assert_eq!(event_count("3s"), event_count("8s"));
 }
 
 #[test]
@@ -465,12 +489,13 @@ expect   result(dan) = 300
 #[test]
 fn transfers_are_atomic_under_faults() {
     let seeds = scale::seeds(8, 1..=12);
-    let mixes = ["crash", "partition lose duplicate reorder", "crash pause partition slow", "slow"];
+    let fault_mixes =
+        ["crash", "partition lose duplicate reorder", "crash pause partition slow", "slow"];
     let topologies = ["4 shards", "3 shards, 2 replicas"];
     for seed in seeds {
         let topology = topologies[(seed % 2) as usize];
-        let mix = mixes[(seed / 2 % 4) as usize];
-        let text = TRANSFERS.replace("FAULTS", mix).replace("TOPOLOGY", topology);
+        let fault_mix = fault_mixes[(seed / 2 % 4) as usize];
+        let text = TRANSFERS.replace("FAULTS", fault_mix).replace("TOPOLOGY", topology);
         let text = format!("seed {seed}\n{text}");
         let session = run_to_end(LABS, &text);
         let verdicts = session.verdicts();
@@ -479,36 +504,44 @@ fn transfers_are_atomic_under_faults() {
 }
 
 /// Generates a scenario of random concurrent transactions under random faults.
-fn random_sessions(seed: u64, prepares: bool) -> String {
+fn random_sessions(seed: u64, uses_prepared_txns: bool) -> String {
     let mut rng = Rng::derive(seed, 21);
-    let mixes = ["slow", "crash", "partition lose duplicate reorder", "crash pause partition slow"];
+    let fault_mixes =
+        ["slow", "crash", "partition lose duplicate reorder", "crash pause partition slow"];
     let topologies = ["4 shards", "3 shards, 2 replicas", "1 shards, 2 replicas", "2 shards"];
-    let (mix, topology) = (mixes[rng.below(4) as usize], topologies[rng.below(4) as usize]);
+    let (fault_mix, topology) =
+        (fault_mixes[rng.below(4) as usize], topologies[rng.below(4) as usize]);
     let has_foreign_keys = rng.bernoulli(500_000);
-    let rules = concurrent::RULES[rng.below(4) as usize];
+    let rules = concurrent::REFERENTIAL_ACTIONS[rng.below(4) as usize];
     let tables = match has_foreign_keys {
-        true => format!("{} {}", concurrent::TABLE, concurrent::CHILDREN.replace("RULES", rules)),
-        false => concurrent::TABLE.to_owned(),
+        true => format!(
+            "{} {}",
+            concurrent::CREATE_TEST_TABLE,
+            concurrent::CREATE_CHILD_TABLE.replace("RULES", rules)
+        ),
+        false => concurrent::CREATE_TEST_TABLE.to_owned(),
     };
     let tables =
         if seed.is_multiple_of(3) { concurrent::with_global_indexes(&tables) } else { tables };
     let tables = tables.replace('\n', " ");
     let mut text = format!(
         "seed {seed}\nnetwork latency 1ms..3ms\nsql {topology}, timeout 150ms\nat 100ms ann: run \"{tables}\"\n\
-        nemesis {mix}, every 200ms..900ms, lasting 50ms..500ms, from 1s, until 9s\n"
+        nemesis {fault_mix}, every 200ms..900ms, lasting 50ms..500ms, from 1s, until 9s\n"
     );
     for client in ["ann", "bob", "cyd"] {
-        let (mut at, mut is_open) = (500, false);
-        while at < 9_500 {
+        let (mut time_ms, mut is_open) = (500, false);
+        while time_ms < 9_500 {
             let levels = ["read committed", "repeatable read", "serializable"];
             let line = match rng.below(12) {
-                4..7 if prepares && is_open => format!("prepare transaction 'p{}'", rng.below(2)),
-                4..8 if prepares && !is_open => format!(
+                4..7 if uses_prepared_txns && is_open => {
+                    format!("prepare transaction 'p{}'", rng.below(2))
+                }
+                4..8 if uses_prepared_txns && !is_open => format!(
                     "{} prepared 'p{}'",
                     ["commit", "rollback"][rng.below(2) as usize],
                     rng.below(2)
                 ),
-                8 if prepares && !is_open => {
+                8 if uses_prepared_txns && !is_open => {
                     "begin isolation level serializable read only deferrable".to_owned()
                 }
                 0..3 if !is_open => {
@@ -524,12 +557,12 @@ fn random_sessions(seed: u64, prepares: bool) -> String {
             is_open = !matches!(&*line, "commit" | "rollback")
                 && !line.starts_with("prepare")
                 && (is_open || line.starts_with("begin"));
-            let _ = writeln!(text, "at {at}ms {client}: run \"{line}\"");
-            at += rng.between(10, 300);
+            let _ = writeln!(text, "at {time_ms}ms {client}: run \"{line}\"");
+            time_ms += rng.between(10, 300);
         }
         let _ = writeln!(text, "at 12s {client}: run \"rollback\"");
     }
-    if prepares {
+    if uses_prepared_txns {
         text += "every 310ms from 1s until 12s eve: run \"commit prepared 'p0'\"\n\
             every 430ms from 1s until 12s fay: run \"rollback prepared 'p1'\"\n";
     }
@@ -631,18 +664,21 @@ fn dry_run_reports_progress_and_can_be_cancelled() {
     assert_eq!(count.as_deref(), Some("359400"));
     assert!((200_000..600_000).contains(&rows), "{rows} rows reported");
     // Expensive on the shards, at the gateway, and across many rounds.
-    for endless in [
+    for expensive_query in [
         "select count(*) from t a, t b, t c where a.id <> b.id + c.id and c.id < 300",
         "select count(*) from generate_series(1, 150000000)",
         "with recursive r (n) as (select 1 union all select n + i from r, generate_series(1, 900) i where (n + i) % 900 = 0) select count(*) from r",
     ] {
-        let (message, rows) = try_statement("ann", endless);
+        let (message, rows) = try_statement("ann", expensive_query);
         assert_eq!(
             message.as_deref(),
             Some("canceling statement due to user request (SQLSTATE 57014)"),
-            "{endless}"
+            "{expensive_query}"
         );
-        assert!(rows < budget::ROW_THRESHOLD + 500_000, "{endless} was cancelled only after {rows} rows");
+        assert!(
+            rows < budget::ROW_THRESHOLD + 500_000,
+            "{expensive_query} was cancelled only after {rows} rows"
+        );
     }
 }
 
@@ -653,7 +689,7 @@ fn statement_at_end_of_run_warns() {
             .diagnostics()
     };
     assert!(
-        matches!(&diagnostics("1s")[..], [it] if it.is_warning && it.message.contains("before this step can complete"))
+        matches!(&diagnostics("1s")[..], [warning] if warning.is_warning && warning.message.contains("before this step can complete"))
     );
     assert_eq!(diagnostics("2s"), []);
 }

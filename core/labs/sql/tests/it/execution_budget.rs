@@ -21,18 +21,18 @@ fn test_budget() -> &'static ExecutionBudget {
     })))
 }
 
-const TABLE: &str = "sql 2 shards\nend 3s\nexpect correct-results\n\
+const BASE_SCENARIO: &str = "sql 2 shards\nend 3s\nexpect correct-results\n\
     at 100ms ann: run \"create table t as select i from generate_series(1, 2200) i\"\n";
-const SERIES: &str = "select count(*) from generate_series(1, 2500000)";
+const EXPENSIVE_QUERY: &str = "select count(*) from generate_series(1, 2500000)";
 
 /// Computes until done or halted. Returns the most rows processed by one call.
 fn compute_all(session: &mut Session) -> u32 {
     let mut max_rows = 0;
     for _ in 0..100_000 {
         ROWS_PROCESSED.set(0);
-        let is_over = session.compute(100);
+        let is_finished = session.compute(100);
         max_rows = max_rows.max(ROWS_PROCESSED.get());
-        if is_over {
+        if is_finished {
             return max_rows;
         }
     }
@@ -41,13 +41,13 @@ fn compute_all(session: &mut Session) -> u32 {
 
 #[test]
 fn run_halts_before_expensive_event_and_resumes_identically() {
-    let product = "select count(*) from t a, t b where a.i <> b.i";
-    for (line, from) in [
+    let cross_join = "select count(*) from t a, t b where a.i <> b.i";
+    for (line, earliest_halt_us) in [
         // Expensive at boot, at the gateway, in the reference database, and while writing.
-        (format!("when gateway started bob: run \"{SERIES}\""), 0),
-        (format!("at 0ms bob: run \"{SERIES}\""), 0),
-        (format!("at 1s bob: run \"{SERIES}\""), 1_000_000),
-        (format!("at 1s bob: run \"{product}\""), 1_000_001),
+        (format!("when gateway started bob: run \"{EXPENSIVE_QUERY}\""), 0),
+        (format!("at 0ms bob: run \"{EXPENSIVE_QUERY}\""), 0),
+        (format!("at 1s bob: run \"{EXPENSIVE_QUERY}\""), 1_000_000),
+        (format!("at 1s bob: run \"{cross_join}\""), 1_000_001),
         (
             String::from(
                 "at 1s bob: run \"insert into t select * from generate_series(1, 130000)\"",
@@ -55,14 +55,17 @@ fn run_halts_before_expensive_event_and_resumes_identically() {
             1_000_001,
         ),
     ] {
-        let text = format!("{TABLE}{line}\n");
+        let text = format!("{BASE_SCENARIO}{line}\n");
         let uninterrupted = run_to_end(LABS, &text);
         let mut session = Session::open_with_budget(LABS, &text, test_budget());
         session.seek(Time(2_500_000));
         assert!(compute_all(&mut session) < 2 * ROW_THRESHOLD, "{line}");
         let halt = session.halted().unwrap_or_else(|| panic!("expected a halt: {line}"));
         assert_eq!(session.startup_progress().is_some(), line.starts_with("when"), "{line}");
-        assert!(halt.0 >= from && session.is_at_halt() && !session.is_complete(), "{line}");
+        assert!(
+            halt.0 >= earliest_halt_us && session.is_at_halt() && !session.is_complete(),
+            "{line}"
+        );
         // No navigation passes the halt or exposes the interrupted event.
         ROWS_PROCESSED.set(0);
         session.advance(Duration::seconds(1));
@@ -86,43 +89,44 @@ fn run_halts_before_expensive_event_and_resumes_identically() {
 
 #[test]
 fn only_edits_before_a_halt_clear_it() {
-    let long = format!("{TABLE}at 1s bob: run \"{SERIES}\"\n");
-    let mut session = Session::open_with_budget(LABS, &long, test_budget());
+    let expensive_scenario = format!("{BASE_SCENARIO}at 1s bob: run \"{EXPENSIVE_QUERY}\"\n");
+    let mut session = Session::open_with_budget(LABS, &expensive_scenario, test_budget());
     compute_all(&mut session);
-    session.edit(&format!("{long}at 2s crash n1\n"));
+    session.edit(&format!("{expensive_scenario}at 2s crash n1\n"));
     assert!(compute_all(&mut session) < ROW_THRESHOLD && session.halted() == Some(Time(1_000_000)));
-    let mut comparison = TraceDiff::new(&session, &long);
+    let mut comparison = TraceDiff::new(&session, &expensive_scenario);
     let mut steps = (0..1_000).map(|_| comparison.step(&session, 100));
     let found = steps.find(|it| !matches!(it, TraceDiffStatus::InProgress(_)));
     assert_eq!(found, Some(TraceDiffStatus::Halted(session.event_count())));
-    session.edit(TABLE);
+    session.edit(BASE_SCENARIO);
     compute_all(&mut session);
-    assert_eq!((session.halted(), session.hash()), (None, run_to_end(LABS, TABLE).hash()));
+    assert_eq!((session.halted(), session.hash()), (None, run_to_end(LABS, BASE_SCENARIO).hash()));
     // An edit revokes the override of the budget.
     session.lift_time_limit();
-    session.edit(&long);
+    session.edit(&expensive_scenario);
     compute_all(&mut session);
     assert_eq!(session.halted(), Some(Time(1_000_000)));
 }
 
 #[test]
-fn few_rows_that_are_costly_halt_a_run_too() {
+fn high_per_row_cost_halts_run() {
     // Few rows, but much elapsed time.
-    static SLOW: ExecutionBudget = ExecutionBudget::new(|rows| {
+    static SLOW_BUDGET: ExecutionBudget = ExecutionBudget::new(|rows| {
         ROWS_PROCESSED.set(ROWS_PROCESSED.get() + rows);
         ROWS_PROCESSED.get() / 10
     });
-    let text =
-        format!("{TABLE}at 1s bob: run \"select count(*) from generate_series(1, 100000)\"\n");
-    let mut session = Session::open_with_budget(LABS, &text.replace("2200", "2"), &SLOW);
+    let text = format!(
+        "{BASE_SCENARIO}at 1s bob: run \"select count(*) from generate_series(1, 100000)\"\n"
+    );
+    let mut session = Session::open_with_budget(LABS, &text.replace("2200", "2"), &SLOW_BUDGET);
     compute_all(&mut session);
     assert_eq!(session.halted(), Some(Time(1_000_000)));
     // Few rows, but long strings.
-    let long = "with recursive r (n, t) as (select 0, 'a' union all select n + 1, t || t from r where n < 17) \
+    let long_string_query = "with recursive r (n, t) as (select 0, 'a' union all select n + 1, t || t from r where n < 17) \
         select count(*) from r, generate_series(1, 400) i where n = 17 and t like '%b' || i";
     let mut session = Session::open_with_budget(
         LABS,
-        &format!("{TABLE}at 1s bob: run \"{long}\"\n"),
+        &format!("{BASE_SCENARIO}at 1s bob: run \"{long_string_query}\"\n"),
         test_budget(),
     );
     compute_all(&mut session);
@@ -132,7 +136,7 @@ fn few_rows_that_are_costly_halt_a_run_too() {
 #[test]
 fn cheap_statements_are_time_sliced() {
     let text = format!(
-        "{TABLE}every 1ms from 1s until 1030ms bob: run \"select count(*) from generate_series(1, 200000)\"\n"
+        "{BASE_SCENARIO}every 1ms from 1s until 1030ms bob: run \"select count(*) from generate_series(1, 200000)\"\n"
     );
     let mut session = Session::open_with_budget(LABS, &text, test_budget());
     ROWS_PROCESSED.set(0);
@@ -143,7 +147,7 @@ fn cheap_statements_are_time_sliced() {
 }
 
 #[test]
-fn no_scenario_of_the_gallery_halts_on_a_slow_machine() {
+fn gallery_scenarios_stay_within_budget() {
     let mut checked = 0;
     for files::ScenarioFile { name, text } in files::gallery("sql") {
         let mut session = Session::open_with_budget(LABS, &text, test_budget());

@@ -56,25 +56,32 @@ const PLAN_CASES: [(&str, &str, &str); 23] = [
 ];
 
 /// The statement's first reported outcome. Also checks all results against the reference database.
-fn first_outcome(option: &str, sql: &str, partial: &str, fault: &str) -> StatementOutcome {
+fn first_outcome(option: &str, sql: &str, partial_option: &str, fault: &str) -> StatementOutcome {
     let text = format!(
-        "sql 3 shards, timeout 200ms{partial}\nnetwork latency 1ms\nat 1s ann: run \"{TABLES}; {option}\"\n\
+        "sql 3 shards, timeout 200ms{partial_option}\nnetwork latency 1ms\nat 1s ann: run \"{TABLES}; {option}\"\n\
         at 2s ann: run \"{sql}\"\n{fault}\n\
         at 5s bob: run \"select * from o; select * from o where id in (3, 4, 5, 103)\"\nend 6s\nexpect correct-results\n"
     );
     let session = run_to_end(LABS, &text);
     assert!(session.verdicts().iter().all(|it| it.holds == Some(true)), "{text}");
-    let after = client_results(&session, "bob");
-    assert!(after.len() == 2 && !after.concat().contains("TimedOut"), "{text}{after:?}");
+    let later_results = client_results(&session, "bob");
+    assert!(
+        later_results.len() == 2 && !later_results.concat().contains("TimedOut"),
+        "{text}{later_results:?}"
+    );
     let history = completed(&session);
     StatementOutcome::clone(
-        &history.iter().find(|it| &*it.outcome.text == sql).expect("the statement should have completed").outcome,
+        &history
+            .iter()
+            .find(|it| &*it.outcome.text == sql)
+            .expect("the statement should have completed")
+            .outcome,
     )
 }
 
 #[test]
-fn each_kind_of_plan_names_the_shard_that_fails_under_it() {
-    let (moments, mut runs) = (scale::count(1, 3), 0);
+fn every_plan_type_reports_the_unresponsive_shard() {
+    let (injection_points, mut runs) = (scale::count(1, 3), 0);
     for (option, sql, plan_fragment) in PLAN_CASES {
         let option =
             if option.is_empty() { "reset scatter".into() } else { format!("set {option}") };
@@ -84,35 +91,41 @@ fn each_kind_of_plan_names_the_shard_that_fails_under_it() {
             assert!(plan.contains(plan_fragment), "{sql}\n{plan}");
         }
         let baseline = first_outcome(&option, sql, "", "").latency;
-        for (inject, heal) in
-            [("partition NODE | gateway", "heal"), ("crash NODE", "restart NODE"), ("slow NODE 100x", "slow NODE 1x")]
-        {
+        for (inject, heal) in [
+            ("partition NODE | gateway", "heal"),
+            ("crash NODE", "restart NODE"),
+            ("slow NODE 100x", "slow NODE 1x"),
+        ] {
             let mut delayed = 0;
-            for (moment, shard) in (0..moments).flat_map(|it| [(it, 0), (it, 1), (it, 2)]) {
-            // Spread the fault times over the statement's fault-free duration.
-                let at =
-                    2_000_100 + baseline.0 / (Duration::millis(1).0 / 1_000) * moment / moments;
-                let fault = format!("at {at}us {inject}\nat 3s {heal}")
+            for (injection_point, shard) in
+                (0..injection_points).flat_map(|it| [(it, 0), (it, 1), (it, 2)])
+            {
+                // Spread the fault times over the statement's fault-free duration.
+                let fault_time_us = 2_000_100
+                    + baseline.0 / (Duration::millis(1).0 / 1_000) * injection_point
+                        / injection_points;
+                let fault = format!("at {fault_time_us}us {inject}\nat 3s {heal}")
                     .replace("NODE", &format!("n{}", shard + 1));
                 runs += 1;
                 let outcome = first_outcome(&option, sql, [", partial", ""][runs % 2], &fault);
                 match &outcome.result {
                     StatementResult::Done(_) => {}
-                    StatementResult::Silent(nodes)
+                    StatementResult::TimedOut(nodes)
                     | StatementResult::Pending(nodes)
-                    | StatementResult::Partial(_, nodes) => {
+                    | StatementResult::Partial { unresponsive: nodes, .. } => {
                         assert_eq!(*nodes, [shard], "{sql}\n{fault}");
                     }
                     StatementResult::Error(error) => panic!("{sql}\n{fault}\n{error:?}"),
                 }
                 // A query with a partial result runs its remaining rounds after the timeout.
-                let rest = if matches!(outcome.result, StatementResult::Partial(..)) {
+                let extra_latency_us = if matches!(outcome.result, StatementResult::Partial { .. })
+                {
                     baseline.0
                 } else {
                     0
                 };
                 assert!(
-                    outcome.latency.0 <= Duration::millis(200).0 + rest,
+                    outcome.latency.0 <= Duration::millis(200).0 + extra_latency_us,
                     "{sql}\n{fault}\n{:?}",
                     outcome.latency
                 );

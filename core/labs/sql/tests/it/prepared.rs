@@ -11,19 +11,19 @@ const TABLE: &str =
 #[test]
 fn prepared_transactions_survive_crashes() {
     let (mut survived, mut lost) = (0, 0);
-    for (node, end) in
+    for (node, decision) in
         ["gateway", "n1"].into_iter().flat_map(|it| [(it, "commit"), (it, "rollback")])
     {
-    // Crash at roughly 1 ms intervals during the prepare (3 s) and the decision (4 s).
-        for at in (0..16).flat_map(|it| [3_000_000 + it * 997, 4_000_000 + it * 997]) {
+        // Crash at roughly 1 ms intervals during the prepare (3 s) and the decision (4 s).
+        for crash_time_us in (0..16).flat_map(|it| [3_000_000 + it * 997, 4_000_000 + it * 997]) {
             let text = format!(
                 "sql 2 shards, timeout 200ms\nnetwork latency 1ms\ndisk sync 3ms\n\
                 at 1s ann: run \"{TABLE}; alter table t shard by range (id) at (2); begin; update t set n = 1\"\n\
                 at 3s bob: run \"select 1\"\nat 3s ann: run \"prepare transaction 'a'\"\n\
-                at {at}us crash {node}\nat {}us restart {node}\n\
-                at 4s bob: run \"{end} prepared 'a'\"\nat 5s bob: run \"{end} prepared 'a'\"\n\
+                at {crash_time_us}us crash {node}\nat {}us restart {node}\n\
+                at 4s bob: run \"{decision} prepared 'a'\"\nat 5s bob: run \"{decision} prepared 'a'\"\n\
                 at 6s cyd: run \"update t set n = n + 10; select sum(n) from t\"\nend 7s\nexpect correct-results\n",
-                at + 400_000
+                crash_time_us + 400_000
             );
             let session = run_to_end(LABS, &text);
             assert!(
@@ -34,7 +34,7 @@ fn prepared_transactions_survive_crashes() {
             let is_prepared =
                 client_results(&session, "ann").contains(&"PREPARE TRANSACTION".into());
             *(if is_prepared { &mut survived } else { &mut lost }) += 1;
-            let sum = if is_prepared && end == "commit" { "33" } else { "30" };
+            let sum = if is_prepared && decision == "commit" { "33" } else { "30" };
             assert_eq!(client_results(&session, "cyd"), ["UPDATE 3", sum], "{text}");
         }
     }

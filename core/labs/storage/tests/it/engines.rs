@@ -3,7 +3,7 @@
 use shardlab_base::Rng;
 use shardlab_lab_storage::Process;
 use shardlab_lab_storage::bugs::BUGS;
-use shardlab_lab_storage::fact::{EngineLayout, EngineView, engine};
+use shardlab_lab_storage::inspect::{EngineLayout, EngineView, engine};
 use shardlab_runtime::client::workload::KeyGenerator;
 use shardlab_runtime::scenario::parse;
 use shardlab_storage::disk::StorageOp;
@@ -56,18 +56,19 @@ fn torn_writes_lose_no_acknowledged_data() {
 fn planted_bugs_are_detected() {
     for (_, keyword, _) in BUGS.iter().filter(|(_, keyword, _)| *keyword != "ignore-snapshots") {
         let bug = format!("bug {keyword}\n");
-        let found = |kind: &&str| {
+        let detects_bug = |kind: &&str| {
             (1..=6).any(|seed| !violations(&crash_scenario(kind, seed, &bug)).is_empty())
         };
-        let kinds: Vec<&str> = ENGINES.into_iter().filter(found).collect();
+        let kinds: Vec<&str> = ENGINES.into_iter().filter(detects_bug).collect();
         // A bug must affect only engines that have the faulty component.
         let affected = match *keyword {
             "no-journal" => &ENGINES[2..],
             "ack-before-sync" | "early-wal-truncation" => &ENGINES[..],
             _ => &ENGINES[..2],
         };
-        let fits = !kinds.is_empty() && kinds.iter().all(|kind| affected.contains(kind));
-        assert!(fits, "{keyword}: {kinds:?}");
+        let only_expected_engines =
+            !kinds.is_empty() && kinds.iter().all(|kind| affected.contains(kind));
+        assert!(only_expected_engines, "{keyword}: {kinds:?}");
     }
 }
 
@@ -89,13 +90,14 @@ fn amplification_matches_textbook_estimates() {
         let scenario = format!("end 3s\ndisk bandwidth 100MB/s\nengine {kind}, 8 workers, {reads}");
         let engine_view = engine_view(&scenario);
         let expected = engine_view.expected.expect("a running engine should have estimates");
-        let measured =
-            engine_view.measured.map(|number| number.expect("amplification should be measured").millionths);
-        let spans = [expected.write, expected.read, expected.space];
-        for (measured, (low, high)) in measured.into_iter().zip(spans) {
+        let measured = engine_view
+            .measured
+            .map(|number| number.expect("amplification should be measured").millionths);
+        let ranges = [expected.write, expected.read, expected.space];
+        for (measured, (low, high)) in measured.into_iter().zip(ranges) {
             // The estimates assume a large engine in steady state, so allow a margin.
-            let fits = measured * 2 >= low && measured <= high * 3 / 2;
-            assert!(fits, "{kind}: {measured} is too far outside {low}..={high}");
+            let within_margin = measured * 2 >= low && measured <= high * 3 / 2;
+            assert!(within_margin, "{kind}: {measured} is too far outside {low}..={high}");
         }
     }
 }
@@ -103,18 +105,18 @@ fn amplification_matches_textbook_estimates() {
 #[test]
 fn view_shows_levels_and_pages() {
     let lsm = engine_view("end 2s\nengine a: lsm levelled, memtable 8kB, fanout 3, 8 workers");
-    let Some(EngineLayout::Lsm(shape)) = lsm.layout else { panic!("expected an LSM layout") };
-    assert!(shape.levels.len() >= 3, "{:?}", shape.levels);
-    assert!(shape.levels.iter().skip(1).all(|level| level.runs.len() <= 1));
+    let Some(EngineLayout::Lsm(layout)) = lsm.layout else { panic!("expected an LSM layout") };
+    assert!(layout.levels.len() >= 3, "{:?}", layout.levels);
+    assert!(layout.levels.iter().skip(1).all(|level| level.runs.len() <= 1));
     let tree = engine_view("end 2s\nengine a: btree, 8 workers");
-    let Some(EngineLayout::Btree(shape)) = tree.layout else { panic!("expected a B-tree layout") };
-    assert_eq!((shape.levels.len(), shape.levels[0].len()), (3, 1));
-    assert!(shape.levels[2].len() > 100, "{} leaves", shape.levels[2].len());
+    let Some(EngineLayout::Btree(layout)) = tree.layout else { panic!("expected a B-tree layout") };
+    assert_eq!((layout.levels.len(), layout.levels[0].len()), (3, 1));
+    assert!(layout.levels[2].len() > 100, "{} leaves", layout.levels[2].len());
 }
 
 #[test]
 fn diagnostics_point_at_invalid_token() {
-    for (scenario, marked, message) in [
+    for (scenario, expected_token, message) in [
         ("engine a:", ":", "expected an engine type"),
         ("engine a: lsn", "lsn", "did you mean `lsm`"),
         ("engine a: lsm tired", "tired", "did you mean `tiered`"),
@@ -128,7 +130,7 @@ fn diagnostics_point_at_invalid_token() {
         let diagnostic = &diagnostics[0];
         let found = scenario[diagnostic.start as usize..diagnostic.end as usize].trim_end();
         assert!(
-            found == marked && diagnostic.message.contains(message),
+            found == expected_token && diagnostic.message.contains(message),
             "{scenario}: {found} {diagnostic:?}"
         );
     }
@@ -148,16 +150,16 @@ fn ycsb_workloads_have_standard_mixes() {
         let scenario =
             format!("end 100ms\nengine lsm, 100 keys, ycsb {letter}\nexpect correct-reads\n");
         assert_eq!(violations(&scenario), [""; 0]);
-        let load =
+        let workload =
             parse(LABS, &scenario).0.clusters[0].kind.get::<Process>().expect("an engine").workload;
         let (keys, mut rng) =
-            (KeyGenerator::new("", load.keys, load.distribution), Rng::derive(1, 1));
+            (KeyGenerator::new("", workload.keys, workload.distribution), Rng::derive(1, 1));
         let (mut counts, mut inserted) = ([0; 5], 0);
         for op_index in 100..100_100 {
-            counts[match load.next_op(&keys, op_index, &mut inserted, &mut rng) {
+            counts[match workload.next_op(&keys, op_index, &mut inserted, &mut rng) {
                 (_, Some(_)) => 4,
-                (StorageOp::Scan(..), _) => 3,
-                (StorageOp::Put(100.., _), _) => 2,
+                (StorageOp::Scan { .. }, _) => 3,
+                (StorageOp::Put { key: 100.., .. }, _) => 2,
                 (StorageOp::Get(_), _) => 0,
                 _ => 1,
             }] += 1;
@@ -178,9 +180,12 @@ fn mvcc_survives_crashes_and_gc_respects_snapshots() {
         };
         assert_eq!(violations(&crash_scenario("")), Vec::<String>::new(), "{kind}");
         let violated = violations(&crash_scenario("bug ignore-snapshots\n"));
-        assert!(violated.len() == 1 && violated[0].contains("correct-reads"), "{kind}: {violated:?}");
+        assert!(
+            violated.len() == 1 && violated[0].contains("correct-reads"),
+            "{kind}: {violated:?}"
+        );
     }
-    for span in ["", "1s", "2s..1s", "1..2"] {
-        assert_ne!(parse(LABS, &format!("engine lsm, snapshot {span}")).1, [], "{span}");
+    for interval in ["", "1s", "2s..1s", "1..2"] {
+        assert_ne!(parse(LABS, &format!("engine lsm, snapshot {interval}")).1, [], "{interval}");
     }
 }

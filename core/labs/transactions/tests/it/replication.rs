@@ -1,8 +1,8 @@
 //! Transactions on a replicated database during failover.
 
 use shardlab_lab_transactions::Process;
-use shardlab_lab_transactions::fact::{DatabaseView, SessionStepView, database};
 use shardlab_lab_transactions::history::TransactionStatus;
+use shardlab_lab_transactions::inspect::{DatabaseView, SessionStepView, database};
 use shardlab_lab_transactions::message::{NamedRow, StepError, StepResult};
 use shardlab_runtime::session::Session;
 use shardlab_testkit::{metric, run_strict, scale};
@@ -16,20 +16,21 @@ fn run(text: &str) -> (Session, DatabaseView) {
 }
 
 fn transcript(db: &DatabaseView) -> Vec<String> {
-    let of = |step: &SessionStepView| {
+    let format_step = |step: &SessionStepView| {
         format!("{}: {} {:?}", db.sessions[step.session], step.step.text(), step.result)
     };
-    db.steps.iter().map(of).collect()
+    db.steps.iter().map(format_step).collect()
 }
 
 #[test]
 fn replicated_database_matches_single_node() {
     let steps = "t1: read x\nt2: write x = x + 1\nt1: write x = 5\nt2: commit\nt1: commit\nt3: read x y\nt3: commit\n";
-    let (_, one) = run(&format!("database a: repeatable-read, x = 1, y = 1\n{steps}end 12s\n"));
-    let (_, three) =
+    let (_, single_node) =
+        run(&format!("database a: repeatable-read, x = 1, y = 1\n{steps}end 12s\n"));
+    let (_, replicated) =
         run(&format!("database a: repeatable-read, x = 1, y = 1, 3 replicas\n{steps}end 12s\n"));
-    assert_eq!(transcript(&one), transcript(&three));
-    assert!(one.steps.len() >= 7);
+    assert_eq!(transcript(&single_node), transcript(&replicated));
+    assert!(single_node.steps.len() >= 7);
 }
 
 #[test]
@@ -70,28 +71,31 @@ fn workloads_stay_serializable_and_durable_under_faults() {
 /// Crashes the leader at each stage of a commit: request, disk write, replication and response.
 #[test]
 fn commit_outcome_is_reported_after_leader_crash() {
-    let mut counts = [0; 2];
-    for after in (0..12_000).step_by(250) {
+    let mut outcome_counts = [0; 2];
+    for crash_delay_micros in (0..12_000).step_by(250) {
         let (_, db) = run(&format!(
             "database a: repeatable-read, x = 1, 3 replicas\nat 1s t1: write x = 5\nat 2s t1: commit\n\
              at {}us crash leader\nat 5s t2: read x\nend 8s\n",
-            2_000_000 + after
+            2_000_000 + crash_delay_micros
         ));
         let lines = transcript(&db);
-        let seen = db.steps.iter().find_map(|step| match &step.result {
+        let read_value = db.steps.iter().find_map(|step| match &step.result {
             StepResult::Rows(rows) => Some(rows[0].value),
             _ => None,
         });
         let status = db.transactions[0].status;
         assert_eq!(
-            seen,
+            read_value,
             Some(if status == TransactionStatus::Committed { 5 } else { 1 }),
-            "{after} {lines:?}"
+            "{crash_delay_micros} {lines:?}"
         );
-        assert!(lines.iter().any(|step| step.starts_with("t1: commit")), "{after} {lines:?}");
-        counts[usize::from(status == TransactionStatus::Committed)] += 1;
+        assert!(
+            lines.iter().any(|step| step.starts_with("t1: commit")),
+            "{crash_delay_micros} {lines:?}"
+        );
+        outcome_counts[usize::from(status == TransactionStatus::Committed)] += 1;
     }
-    assert!(counts.iter().all(|count| *count > 2), "{counts:?}");
+    assert!(outcome_counts.iter().all(|count| *count > 2), "{outcome_counts:?}");
 }
 
 #[test]
@@ -116,8 +120,11 @@ fn session_commits_survive_a_crash() {
             let mut text =
                 format!("end 30s\ndatabase a: read-committed, x = 0, {replicas} replicas\n");
             for number in 0..commits {
-                let at = 1_000 + number * 200;
-                text += &format!("at {at}ms t1: write x = x + 1\nat {}ms t1: commit\n", at + 100);
+                let write_time_ms = 1_000 + number * 200;
+                text += &format!(
+                    "at {write_time_ms}ms t1: write x = x + 1\nat {}ms t1: commit\n",
+                    write_time_ms + 100
+                );
             }
             text += "at 20s crash n1 n2 n3\nat 21s restart n1 n2 n3\nat 25s t2: begin\nat 26s t2: read x\n";
             let text = if replicas == 1 { text.replace("n1 n2 n3", "n1") } else { text };
@@ -132,7 +139,7 @@ fn session_commits_survive_a_crash() {
 
 /// The leader is partitioned while a commit is replicating, and the step is retransmitted.
 #[test]
-fn no_step_is_answered_before_a_majority_has_it() {
+fn commit_is_acknowledged_only_after_majority_replication() {
     for seed in 1..=30 {
         let (_, db) = run(&format!(
             "seed {seed}\nend 10s\ndatabase a: read-committed, x = 10, 3 replicas\nnetwork latency 5ms\n\
@@ -142,8 +149,9 @@ fn no_step_is_answered_before_a_majority_has_it() {
         let lines = transcript(&db);
         let commit = db.steps.iter().find(|step| step.step.text() == "commit");
         let result = &commit.unwrap_or_else(|| panic!("{seed} {lines:?}")).result;
-        let seen = matches!(result, StepResult::Ended(true)).then_some(11).unwrap_or(10);
-        let rows = Vec::from([NamedRow { name: "x".into(), value: seen }]);
+        let expected_value =
+            matches!(result, StepResult::Ended { committed: true }).then_some(11).unwrap_or(10);
+        let rows = Vec::from([NamedRow { name: "x".into(), value: expected_value }]);
         assert!(
             db.steps.iter().any(|step| step.result == StepResult::Rows(rows.clone())),
             "{seed} {lines:?}"
@@ -169,12 +177,15 @@ fn throughput_holds_with_one_replica_down() {
         ));
         session.verdicts()[0].measured.replace(',', "").parse::<u32>().expect("a number")
     };
-    let (all, two) = (commits(""), commits("at 3s crash leader\n"));
-    assert!(two * 10 > all * 7, "{two} of {all}");
+    let (baseline_commits, degraded_commits) = (commits(""), commits("at 3s crash leader\n"));
+    assert!(
+        degraded_commits * 10 > baseline_commits * 7,
+        "{degraded_commits} of {baseline_commits}"
+    );
 }
 
 #[test]
-fn slow_links_need_a_longer_election() {
+fn longer_election_timeout_tolerates_slow_links() {
     let (_, db) = run("end 20s\ndatabase a: read-committed, x = 1, 3 replicas, election 1s..2s\n\
          network latency 160ms\nat 8s t1: write x = 2\nat 10s t1: commit\n");
     assert_eq!(db.transactions[0].status, TransactionStatus::Committed);
@@ -200,12 +211,17 @@ fn history_includes_deposed_leader_responses() {
          at 3s t1: read x\nat 3100ms clock leader drift -50%\nat 4s partition n2 | n1 n3\n\
          at 5600ms t1: write x = 2\nat 5650ms t2: read x\nat 7s heal\nat 9s t1: commit\n");
     let events = session.events(0, 100_000);
-    let opened =
-        events.iter().rfind(|event| event.text.contains("opens the database")).expect("the new leader should open the database");
+    let opened = events
+        .iter()
+        .rfind(|event| event.text.contains("opens the database"))
+        .expect("the new leader should open the database");
     assert_eq!(db.steps.len(), 4, "{:?}", transcript(&db));
     assert!(opened.at > db.steps[0].at && opened.at < db.steps[1].at, "{opened:?}");
-    assert_eq!((&db.steps[1].result, db.steps[1].transaction), (&StepResult::Changed(1), Some(0)));
-    assert_eq!(db.steps[2].read, [(0, 0)]);
+    assert_eq!(
+        (&db.steps[1].result, db.steps[1].transaction),
+        (&StepResult::RowsAffected(1), Some(0))
+    );
+    assert_eq!(db.steps[2].reads, [(0, 0)]);
     assert!(db.transactions.iter().all(|it| it.status == TransactionStatus::Aborted));
 }
 
@@ -213,36 +229,40 @@ fn history_includes_deposed_leader_responses() {
 #[test]
 fn unacknowledged_commit_is_unknown_not_aborted() {
     let mut unknown = 0;
-    for at in 100..112 {
+    for crash_time_ms in 100..112 {
         let (session, _) = run(&format!(
-            "end 1200ms\nnetwork latency 2ms\ndatabase a: 1 rows, 1 clients add\nat {at}ms crash n1\n"
+            "end 1200ms\nnetwork latency 2ms\ndatabase a: 1 rows, 1 clients add\nat {crash_time_ms}ms crash n1\n"
         ));
-        assert_eq!(metric(&session, "aborts") + metric(&session, "unknown-commits"), 1, "{at}");
+        assert_eq!(
+            metric(&session, "aborts") + metric(&session, "unknown-commits"),
+            1,
+            "{crash_time_ms}"
+        );
         unknown += metric(&session, "unknown-commits");
     }
     assert!((2..11).contains(&unknown), "{unknown}");
 }
 
 #[test]
-fn wiping_all_disks_is_a_loss() {
+fn wiping_all_disks_violates_durability() {
     let verdict = |wiped: &str| {
         let (session, _) = run(&format!(
             "end 6s\ndatabase a: x = 1, 3 replicas\nat 2s crash n1 n2 n3\nat 2100ms wipe {wiped}\nat 3s restart n1 n2 n3\nexpect recovered\n"
         ));
         session.verdicts().remove(0)
     };
-    let all = verdict("n1 n2 n3");
-    assert_eq!((all.holds, all.measured.as_str()), (Some(false), "lost: x"));
+    let all_wiped = verdict("n1 n2 n3");
+    assert_eq!((all_wiped.holds, all_wiped.measured.as_str()), (Some(false), "lost: x"));
     assert!(format!("{:?}", verdict("n1 n2")).contains("has not recovered"));
     assert_eq!(verdict("n1").holds, Some(true));
 }
 
 #[test]
-fn a_bank_keeps_its_total_under_the_full_nemesis() {
+fn transfers_preserve_total_under_all_fault_kinds() {
     let seeds = scale::seeds(7, 0..=6);
     let (mut commits, mut violations) = (0, Vec::new());
     for &seed in &seeds {
-        let rules = [
+        let options = [
             "serializable",
             "repeatable-read",
             "like locking",
@@ -253,7 +273,7 @@ fn a_bank_keeps_its_total_under_the_full_nemesis() {
         ][seed as usize % 7];
         let text = format!(
             "seed {seed}\nend 4s\nnetwork latency 8ms\n\
-             database a: {rules}, timestamps hybrid, 100 rows = 100, 50 clients transfer, backoff 20ms..200ms, 3 replicas\n\
+             database a: {options}, timestamps hybrid, 100 rows = 100, 50 clients transfer, backoff 20ms..200ms, 3 replicas\n\
              nemesis crash blackout pause wipe partition one-way lose duplicate reorder slow skew jump corrupt tear full lie replay, \
              every 100ms..400ms, lasting 50ms..600ms, from 500ms, until 3s\n\
              expect total = 10000\nexpect drift = 0\nexpect serializable\nexpect recovered\n"

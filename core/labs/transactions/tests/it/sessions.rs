@@ -2,8 +2,8 @@
 
 use shardlab_base::Time;
 use shardlab_lab_transactions::Process;
-use shardlab_lab_transactions::fact::{DatabaseView, align_steps, database};
 use shardlab_lab_transactions::history::TransactionStatus;
+use shardlab_lab_transactions::inspect::{DatabaseView, align_steps, database};
 use shardlab_lab_transactions::message::StepError;
 use shardlab_lab_transactions::message::StepResult;
 use shardlab_lab_transactions::view_model::zipf_exponent;
@@ -15,7 +15,7 @@ use shardlab_testkit::{run_strict, scale};
 
 use crate::LABS;
 
-const SKEW: &str = "database a: repeatable-read, x = 1, y = 1\ndatabase b: serializable, x = 1, y = 1\n\
+const WRITE_SKEW: &str = "database a: repeatable-read, x = 1, y = 1\ndatabase b: serializable, x = 1, y = 1\n\
     t1: read x y\nt2: read x y\nt1: write x = 0\nt2: write y = 0\nt1: commit\nt2: commit\nend 8s\n";
 
 fn run_database(text: &str) -> Option<DatabaseView> {
@@ -61,10 +61,11 @@ fn step_syntax_round_trips() {
     ] {
         let (scenario, diagnostics) = parse(LABS, &format!("database x = 1\nt1: {step}\n"));
         assert_eq!(diagnostics, [], "{step}");
-        let Some(Command::Lab(admin)) = scenario.statements.first().map(|it| &it.command) else {
+        let Some(Command::Lab(lab_command)) = scenario.statements.first().map(|it| &it.command)
+        else {
             panic!("`{step}` should parse as a lab command");
         };
-        let command = admin.command.get::<Process>().expect("a session command");
+        let command = lab_command.command.get::<Process>().expect("a session command");
         assert_eq!((&*command.session, command.step.text().as_str()), ("t1", step));
     }
 }
@@ -85,7 +86,7 @@ fn untimed_steps_run_one_second_apart() {
 
 #[test]
 fn syntax_errors_have_spans() {
-    for (text, marked, expected) in [
+    for (text, expected_span, expected) in [
         ("database x = 1\ncommit", "commit", "`commit` requires a session"),
         ("database x = 1\nt1: read", "read", "expected a row name, found end of line"),
         ("database x = 1\nt1: write x 2", "2", "expected `=`"),
@@ -96,7 +97,11 @@ fn syntax_errors_have_spans() {
         ("database x = 1, x = 2", "2", "duplicate row `x`"),
         ("database x = much", "much", "expected an integer"),
         ("database serialisable, x = 1", "serialisable", "did you mean `serializable`"),
-        ("database like postgres snapshot", "snapshot", "`postgres` does not support isolation level `snapshot`"),
+        (
+            "database like postgres snapshot",
+            "snapshot",
+            "`postgres` does not support isolation level `snapshot`",
+        ),
         ("database like mysq", "mysq", "did you mean `mysql`"),
         ("database like yugabytedb snapshot", "snapshot", "does not support isolation level"),
         ("database x = 1\nz.t1: commit", "z.t1: commit", "unknown cluster `z`"),
@@ -107,7 +112,7 @@ fn syntax_errors_have_spans() {
         let diagnostic = &diagnostics[0];
         let found = text[diagnostic.start as usize..diagnostic.end as usize].trim_end();
         assert!(
-            found == marked && diagnostic.message.contains(expected),
+            found == expected_span && diagnostic.message.contains(expected),
             "{text}: {found} {diagnostic:?}"
         );
     }
@@ -115,7 +120,7 @@ fn syntax_errors_have_spans() {
 
 #[test]
 fn steps_align_across_databases() {
-    let session = run_strict(LABS, SKEW);
+    let session = run_strict(LABS, WRITE_SKEW);
     let views = views(&session);
     let lines = align_steps(&views);
     assert_eq!(lines.len(), 6);
@@ -123,7 +128,7 @@ fn steps_align_across_databases() {
         let index = lines[line].cells[column].expect("the step should run in both databases");
         &views[column].steps[index].result
     };
-    assert_eq!(result(0, 5), &StepResult::Ended(true));
+    assert_eq!(result(0, 5), &StepResult::Ended { committed: true });
     assert!(matches!(result(1, 5), StepResult::Failed(_)), "{:?}", result(1, 5));
     assert_eq!(views[0].findings[0].text(), "write skew on x, y");
     assert!(!views[0].is_serializable && views[1].is_serializable);
@@ -132,7 +137,7 @@ fn steps_align_across_databases() {
 
 #[test]
 fn view_excludes_future_events() {
-    let mut session = run_strict(LABS, SKEW);
+    let mut session = run_strict(LABS, WRITE_SKEW);
     session.seek(Time(3_500_000));
     let before = views(&session);
     assert_eq!(before[0].steps.len(), 3);
@@ -163,8 +168,8 @@ fn blocked_session_queues_later_steps() {
         "database x = 1\nt1: write x = 2\nt2: write x = 3\nt2: commit\nt1: commit\nend 6s\n",
     );
     let views = views(&session);
-    let waited = &views[0].steps[1];
-    assert_eq!((waited.blocked_by.len(), waited.until), (1, Some(2)));
+    let blocked_step = &views[0].steps[1];
+    assert_eq!((blocked_step.blocked_by.len(), blocked_step.completed_at), (1, Some(2)));
     assert_eq!(views[0].rows[0].versions.last().and_then(|it| it.value), Some(3));
     assert!(views[0].transactions.iter().all(|it| it.status == TransactionStatus::Committed));
 }
@@ -197,14 +202,14 @@ fn savepoint_rollback_aborts_its_versions() {
         statuses(0),
         [(Some(1), TransactionStatus::Committed), (Some(2), TransactionStatus::Committed)]
     );
-    let last = [
+    let expected = [
         (Some(1), TransactionStatus::Committed),
         (Some(2), TransactionStatus::Aborted),
         (Some(3), TransactionStatus::Committed),
     ];
-    assert_eq!(statuses(1), last);
+    assert_eq!(statuses(1), expected);
     // The error releases the row lock, so t2 resumes at that step.
-    assert_eq!((views[0].steps[3].blocked_by.len(), views[0].steps[3].until), (1, Some(4)));
+    assert_eq!((views[0].steps[3].blocked_by.len(), views[0].steps[3].completed_at), (1, Some(4)));
     assert!(views[0].findings.is_empty(), "{:?}", views[0].findings);
     assert_eq!(metric_value(&session, "total"), 5);
     // Reading a rolled-back version is a dirty read even if its writer commits.
@@ -230,14 +235,14 @@ const BANK: &str = "end 2s\nnetwork latency 1ms\n\
     nemesis crash pause lose slow, every 100ms..500ms, lasting 20ms..200ms, from 200ms, until 1500ms\n";
 
 fn metric_value(session: &Session, name: &str) -> i64 {
-    let all = session.final_metrics();
-    let found = all.iter().find(|metric| metric.name == name);
+    let metrics = session.final_metrics();
+    let found = metrics.iter().find(|metric| metric.name == name);
     found.unwrap_or_else(|| panic!("missing metric `{name}`")).value / 1_000_000
 }
 
 #[test]
 fn transfers_preserve_total_under_faults() {
-    let mut drifted = 0;
+    let mut runs_with_drift = 0;
     let seeds = scale::seeds(4, 1..=40);
     for seed in &seeds {
         let session = run_strict(LABS, &format!("seed {seed}\n{BANK}"));
@@ -260,14 +265,14 @@ fn transfers_preserve_total_under_faults() {
                 .collect();
             let has_drift = db.name == "unlocked" && metric_value(&session, "drift(unlocked)") > 0;
             assert!(db.is_serializable != has_drift || db.name == "unlocked", "{seed} {found:?}");
-            let lost = found.iter().any(|it| it.starts_with("lost update"));
-            assert!(lost || !has_drift, "{seed}: {found:?}");
+            let has_lost_update = found.iter().any(|it| it.starts_with("lost update"));
+            assert!(has_lost_update || !has_drift, "{seed}: {found:?}");
         }
-        drifted += usize::from(metric_value(&session, "drift(unlocked)") > 0);
+        runs_with_drift += usize::from(metric_value(&session, "drift(unlocked)") > 0);
     }
     assert!(
-        scale::is_replay() || 4 * drifted > 3 * seeds.len(),
-        "read committed loses updates in only {drifted} runs"
+        scale::is_replay() || 4 * runs_with_drift > 3 * seeds.len(),
+        "read committed loses updates in only {runs_with_drift} runs"
     );
 }
 
@@ -313,21 +318,21 @@ fn parses_workload_options() {
 }
 
 #[test]
-fn an_abort_and_a_dependency_name_their_two_statements() {
-    let views = views(&run_strict(LABS, SKEW));
+fn conflicts_and_dependency_edges_identify_both_statements() {
+    let views = views(&run_strict(LABS, WRITE_SKEW));
     assert_eq!(
         views[1].steps[5].conflict.text.as_deref(),
         Some("its \"read x y\" conflicts with t1's \"write x = 0\" on x")
     );
-    let link = views[0].findings[0].links.iter().find(|link| link.key == "y").expect("an edge");
-    assert_eq!(explain::witnesses(&views[0], link), Some([(0, Some(1)), (3, Some(0))]));
+    let edge = views[0].findings[0].edges.iter().find(|edge| edge.key == "y").expect("an edge");
+    assert_eq!(explain::witnesses(&views[0], edge), Some([(0, Some(1)), (3, Some(0))]));
 }
 
 #[test]
 fn view_shows_locks_and_watermark() {
-    for rules in ["repeatable-read", "like mysql"] {
+    for options in ["repeatable-read", "like mysql"] {
         let text = format!(
-            "end 7s\ndatabase {rules}, x = 1\nt1: read x\nt2: write x = 2\nt2: commit\nt3: write x = 3\nt4: write x = 4\n"
+            "end 7s\ndatabase {options}, x = 1\nt1: read x\nt2: write x = 2\nt2: commit\nt3: write x = 3\nt4: write x = 4\n"
         );
         let db = run_database(&text).expect("a database view");
         let locks: Vec<_> =
@@ -354,19 +359,19 @@ fn restart_discards_old_snapshots() {
 }
 
 #[test]
-fn the_computed_table_of_hermitage_is_the_published_one() {
+fn hermitage_table_matches_published_results() {
     for (_, level, _) in level::LEVELS {
         for (column, anomaly) in hermitage::ANOMALIES.into_iter().enumerate() {
             let cell = hermitage::cell(*level, column, run_database).expect("a database view");
-            let differs = cell.published.is_some_and(|mark| mark != cell.mark.symbol());
+            let differs = cell.published.is_some_and(|symbol| symbol != cell.prevented.symbol());
             assert_eq!(
                 differs,
                 hermitage::known_difference(*level, anomaly).is_some(),
                 "{anomaly} {cell:?}"
             );
-            let db = run_database(&cell.text).expect("a database view");
-            for link in db.findings.iter().flat_map(|it| &it.links) {
-                assert!(explain::witnesses(&db, link).is_some(), "{link:?} {}", cell.text);
+            let db = run_database(&cell.scenario_text).expect("a database view");
+            for edge in db.findings.iter().flat_map(|it| &it.edges) {
+                assert!(explain::witnesses(&db, edge).is_some(), "{edge:?} {}", cell.scenario_text);
             }
         }
     }
@@ -384,8 +389,8 @@ fn sessions_can_be_written_as_columns() {
 }
 
 #[test]
-fn each_workload_of_ycsb_writes_its_share_and_survives_a_crash() {
-    for (letter, share) in
+fn ycsb_workloads_have_expected_write_ratio_and_survive_a_crash() {
+    for (letter, write_percent_range) in
         [("a", 40..60), ("b", 2..9), ("c", 0..1), ("d", 2..9), ("e", 2..9), ("f", 40..60)]
     {
         let session = run_strict(
@@ -400,16 +405,17 @@ fn each_workload_of_ycsb_writes_its_share_and_survives_a_crash() {
             "{letter} {:?}",
             session.verdicts()
         );
-        let writes = 100 * metric_value(&session, "total") / metric_value(&session, "commits");
-        assert!(share.contains(&writes), "{letter}: {writes} %");
+        let write_percent =
+            100 * metric_value(&session, "total") / metric_value(&session, "commits");
+        assert!(write_percent_range.contains(&write_percent), "{letter}: {write_percent} %");
         assert_eq!(views(&session)[0].rows.len() > 30, matches!(letter, "d" | "e"));
     }
 }
 
 #[test]
 fn graph_highlights_only_the_cycle() {
-    let db =
-        run_database(&SKEW.replace("end 8s", "t3: read x\nt3: commit\nend 9s")).expect("a database view");
+    let db = run_database(&WRITE_SKEW.replace("end 8s", "t3: read x\nt3: commit\nend 9s"))
+        .expect("a database view");
     let mut edges: Vec<_> = explain::dependencies(&db)
         .iter()
         .map(|(it, in_anomaly)| (it.from, it.to, *in_anomaly))
@@ -433,7 +439,7 @@ fn deadlock_reports_its_cycle() {
 
 #[test]
 fn aborts_name_the_conflicting_statements() {
-    for rules in [
+    for options in [
         "repeatable-read",
         "serializable, 3 replicas",
         "like foundationdb",
@@ -444,16 +450,20 @@ fn aborts_name_the_conflicting_statements() {
         let session = run_strict(
             LABS,
             &format!(
-                "end 1s\nnetwork latency 1ms..4ms\ndatabase {rules}, 1 rows, 2 clients increment\n"
+                "end 1s\nnetwork latency 1ms..4ms\ndatabase {options}, 1 rows, 2 clients increment\n"
             ),
         );
-        let mut refused = session.events(0, session.event_count());
-        refused.retain(|it| it.kind == "attempt-ended" && it.text.contains("aborted"));
-        assert!(refused.len() > 5, "{rules}");
-        for event in refused {
-            let (own, other) = event.text.split_once(" conflicts with ").expect(rules);
+        let mut abort_events = session.events(0, session.event_count());
+        abort_events.retain(|it| it.kind == "attempt-ended" && it.text.contains("aborted"));
+        assert!(abort_events.len() > 5, "{options}");
+        for event in abort_events {
+            let (own, other) = event.text.split_once(" conflicts with ").expect(options);
             let name = if own.contains("client 1") { "client 2's" } else { "client 1's" };
-            assert!(other.starts_with(name) && other.ends_with("on r1"), "{rules}: {}", event.text);
+            assert!(
+                other.starts_with(name) && other.ends_with("on r1"),
+                "{options}: {}",
+                event.text
+            );
         }
         assert!(views(&session)[0].conflict.is_some());
     }
@@ -466,9 +476,13 @@ fn row_count_and_skew_edits_change_contention() {
         "end 300ms\nnetwork latency 1ms\ndatabase serializable, 9 rows, 8 clients transfer, zipf 1, backoff 1ms..9ms # zipf 7\nvary zipf 3 4\n",
     );
     let commits =
-        [(1, "0", 0), (200, "1.5", 1_500), (200, "0", 0)].map(|(rows, word, exponent)| {
-            session.rewrite(&Edit::Option("database", "rows", rows));
-            session.rewrite(&Edit::Amount("database", "zipf", word));
+        [(1, "0", 0), (200, "1.5", 1_500), (200, "0", 0)].map(|(rows, exponent_text, exponent)| {
+            session.rewrite(&Edit::Option { keyword: "database", option: "rows", value: rows });
+            session.rewrite(&Edit::Amount {
+                keyword: "database",
+                option: "zipf",
+                value: exponent_text,
+            });
             assert_eq!(zipf_exponent(&session), Some(exponent));
             while !session.compute(1_000) {}
             assert_eq!(metric_value(&session, "drift"), 0, "{rows} rows");
@@ -479,13 +493,17 @@ fn row_count_and_skew_edits_change_contention() {
 }
 
 #[test]
-fn anti_dependency_expands_into_its_premises() {
-    let text =
-        SKEW.replace("t1: read", "t0: write value = 2\nt0: commit\nt1: read").replace("8s", "10s");
+fn anti_dependency_is_derived_from_wr_and_ww_edges() {
+    let text = WRITE_SKEW
+        .replace("t1: read", "t0: write value = 2\nt0: commit\nt1: read")
+        .replace("8s", "10s");
     let db = run_database(&text).expect("a database view");
     assert_eq!(db.weakest_violated, ["repeatable-read"]);
-    let link = db.findings[0].links.iter().find(|link| link.key == "y").expect("an edge");
-    let steps = link.premises().expect("an anti-dependency should have underlying edges").map(|it| explain::witnesses(&db, &it));
+    let edge = db.findings[0].edges.iter().find(|edge| edge.key == "y").expect("an edge");
+    let steps = edge
+        .premises()
+        .expect("an anti-dependency should have underlying edges")
+        .map(|it| explain::witnesses(&db, &it));
     assert_eq!(steps, [Some([(0, Some(2)), (2, Some(2))]), Some([(0, Some(2)), (5, Some(0))])]);
 }
 
@@ -521,10 +539,14 @@ fn stale_read_violates_strict_serializability() {
         holds("t0: read x\nt0: commit\nt1: write x = 11\nt2: read x\nt1: commit\n").0,
         Some(true)
     );
-    assert_eq!(holds("t2: read x\n").0, Some(false), "a single transaction should leave the invariant untested");
+    assert_eq!(
+        holds("t2: read x\n").0,
+        Some(false),
+        "a single transaction should leave the invariant untested"
+    );
     assert_eq!(holds("t1: write x = 11\nt1: commit\nt2: read x\n").0, Some(true));
-    let past = "t1: write x = 11\nt1: commit\nt1: write x = 12\nt1: commit\nt2: begin as of commit 1\nt2: read x\n";
-    let (verdict, measured) = holds(past);
+    let historical_read = "t1: write x = 11\nt1: commit\nt1: write x = 12\nt1: commit\nt2: begin as of commit 1\nt2: read x\n";
+    let (verdict, measured) = holds(historical_read);
     assert!(
         verdict == Some(false) && measured.contains("-realtime: t2 did not see t1's write to x"),
         "{measured}"
@@ -534,14 +556,14 @@ fn stale_read_violates_strict_serializability() {
 #[test]
 fn commits_reach_disk_in_order() {
     // t1's commit unblocks t2, which commits in the same machine step.
-    let freed = "t1: write x = 1\nt2: write x = 2\nt2: commit\nat 4s t1: commit\nend 10s\n";
+    let common_steps = "t1: write x = 1\nt2: write x = 2\nt2: commit\nat 4s t1: commit\nend 10s\n";
     for rest in [
         "database x = 0\nat 4s t3: write x = x + 10\nat 4s t3: commit\nat 6s crash n1\nat 7s restart n1\n\
          at 8s t5: begin\nat 9s t5: read x\nexpect recovered\nexpect last-read(t5.x) = 12\n",
         "database like locking serializable, x = 0\nat 4s t1: write x = 3\nat 5s t1: commit\n\
          expect strict-serializable\nexpect value(x) = 3\n",
     ] {
-        let session = run_strict(LABS, &format!("{freed}{rest}"));
+        let session = run_strict(LABS, &format!("{common_steps}{rest}"));
         assert!(session.holds(), "{rest}{:?}", session.verdicts());
     }
 }
@@ -554,13 +576,13 @@ fn steps_buffered_during_a_pause_are_reported_in_order() {
             format!("end 4s\ndatabase {level}, x = 0, y = 0\nat 1s pause n1\nat 2s resume n1\n");
         for step in 0..16 {
             let row = ["x", "y"][rng.below(2) as usize];
-            let what =
+            let statements =
                 [format!("read {row}"), format!("write {row} = {step}"), "commit".to_owned()];
             text += &format!(
                 "at {}ms t{}: {}\n",
                 1_500 + step * 50,
                 rng.below(3),
-                what[rng.below(3) as usize]
+                statements[rng.below(3) as usize]
             );
         }
         let verdict = &run_strict(LABS, &format!("{text}expect serializable\n")).verdicts()[0];

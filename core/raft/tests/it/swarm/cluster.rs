@@ -13,7 +13,7 @@ use shardlab_raft::machine::{Reply, Request};
 use shardlab_raft::{Body, Config, Index, Membership, Message, Role};
 use shardlab_sim::{DiskProfile, Event, Fault, LinkProfile, PowerState, SimEventKind, World};
 
-use super::replica::{Checksum, Numbers, Replica, TestCommand};
+use super::replica::{Checksum, Replica, TestCommand, TestPayload};
 
 pub(crate) const LIVENESS_TIMEOUT: Duration = Duration::seconds(5);
 
@@ -26,17 +26,17 @@ pub(crate) struct Outcome {
     pub(crate) coverage: RaftCoverage,
     pub(crate) reads: u32,
     pub(crate) follower_reads: u32,
-    pub(crate) torn: u32,
-    pub(crate) full: u32,
-    pub(crate) wiped: u32,
-    pub(crate) corrupted: u32,
+    pub(crate) torn_writes: u32,
+    pub(crate) full_disks: u32,
+    pub(crate) wiped_disks: u32,
+    pub(crate) corrupted_disks: u32,
     /// More disks were lost than Raft tolerates.
     pub(crate) quorum_lost: bool,
-    pub(crate) isolated: u32,
+    pub(crate) isolated_leaders: u32,
     pub(crate) interrupted_snapshots: u32,
-    pub(crate) late_chunks: u32,
+    pub(crate) delayed_chunks: u32,
     pub(crate) recovery_crashes: u32,
-    pub(crate) down: u32,
+    pub(crate) minority_outage_nodes: u32,
     pub(crate) events: u32,
     pub(crate) hash: u64,
 }
@@ -45,9 +45,9 @@ pub(crate) struct SwarmRun {
     world: World<Replica>,
     rng: Rng,
     checker: RaftChecker,
-    out: Vec<Event<Replica>>,
+    events: Vec<Event<Replica>>,
     /// The first state seen at each applied index.
-    sums: BTreeMap<Index, (NodeId, Checksum)>,
+    checksums: BTreeMap<Index, (NodeId, Checksum)>,
     /// The highest index committed by any node.
     committed: Index,
     /// Pending reads and the commit index when each was issued.
@@ -86,25 +86,25 @@ impl SwarmRun {
             config.max_uncommitted_bytes = 100;
         }
         assert_eq!(config.validate(), Ok(()));
-        let first = Rc::new(config);
-        let spare = Rc::new(Config { members: Rc::default(), ..(*first).clone() });
+        let voter_config = Rc::new(config);
+        let spare_config = Rc::new(Config { members: Rc::default(), ..(*voter_config).clone() });
         let mut world = World::new(seed, LinkProfile::default());
-        let mut out = Vec::new();
+        let mut events = Vec::new();
         for node in 0..voters + spares {
-            let config = if node < voters { &first } else { &spare };
+            let config = if node < voters { &voter_config } else { &spare_config };
             world.add(u64::from(node), config.clone(), DiskProfile::default());
         }
         for node in 0..voters + spares {
-            world.start(NodeId(node), &mut out);
+            world.start(NodeId(node), &mut events);
         }
         let lying_disk =
             rng.bernoulli(150_000).then(|| NodeId(rng.below(u64::from(voters)) as u32));
         if let Some(lying_disk) = lying_disk {
-            let lie = Some(Duration::millis(50));
+            let durability_lag = Some(Duration::millis(50));
             world.set_disk(
                 lying_disk,
-                DiskProfile { durability_lag: lie, ..DiskProfile::default() },
-                &mut out,
+                DiskProfile { durability_lag: durability_lag, ..DiskProfile::default() },
+                &mut events,
             );
         }
         let unlimited_disk_loss = rng.bernoulli(150_000);
@@ -112,20 +112,25 @@ impl SwarmRun {
         if rng.bernoulli(200_000) {
             // One disk is slow from the first election on.
             let slow = NodeId(rng.below(u64::from(voters)) as u32);
-            let sync = DelayDistribution::Constant(Duration::millis(rng.between(50, 2_000)));
-            let lie = world.disk(slow).durability_lag;
+            let sync_latency =
+                DelayDistribution::Constant(Duration::millis(rng.between(50, 2_000)));
+            let durability_lag = world.disk(slow).durability_lag;
             world.set_disk(
                 slow,
-                DiskProfile { sync, durability_lag: lie, ..DiskProfile::default() },
-                &mut out,
+                DiskProfile {
+                    sync_latency,
+                    durability_lag: durability_lag,
+                    ..DiskProfile::default()
+                },
+                &mut events,
             );
         }
         Self {
             world,
             rng,
             checker: RaftChecker::new(),
-            out,
-            sums: BTreeMap::new(),
+            events,
+            checksums: BTreeMap::new(),
             committed: Index(0),
             reads: BTreeMap::new(),
             lying_disk,
@@ -138,21 +143,21 @@ impl SwarmRun {
         }
     }
 
-    fn len(&self) -> u32 {
+    fn node_count(&self) -> u32 {
         self.world.len() as u32
     }
 
     fn random_node(&mut self) -> NodeId {
-        NodeId(self.rng.below(u64::from(self.len())) as u32)
+        NodeId(self.rng.below(u64::from(self.node_count())) as u32)
     }
 
     fn random_nodes(&mut self) -> Vec<NodeId> {
-        (0..self.len()).map(NodeId).filter(|_| self.rng.bernoulli(400_000)).collect()
+        (0..self.node_count()).map(NodeId).filter(|_| self.rng.bernoulli(400_000)).collect()
     }
 
     /// Memory and disk must agree when no write is in flight, except on `lying_disk`.
     fn check_disk(&mut self, node: NodeId) {
-        if self.lying_disk == Some(node) || self.world.undurable_writes(node) > 0 {
+        if self.lying_disk == Some(node) || self.world.non_durable_writes(node) > 0 {
             return;
         }
         let (Some(replica), Some(disk)) = (self.world.machine(node), self.world.durable(node))
@@ -169,84 +174,89 @@ impl SwarmRun {
             || disk.replica != Some(raft.replica())
         {
             let (in_memory, on_disk) = (memory.last(), disk.log.last());
-            self.outcome
-                .violations
-                .push(format!("{node}: the log ends at {in_memory} in memory, but at {on_disk} on disk"));
+            self.outcome.violations.push(format!(
+                "{node}: the log ends at {in_memory} in memory, but at {on_disk} on disk"
+            ));
         }
     }
 
     /// A message's term must be durable before it is sent.
-    fn check_term(&mut self, node: NodeId, message: &Message<Numbers>) {
+    fn check_term(&mut self, node: NodeId, message: &Message<TestPayload>) {
         let needs_durable_term = !matches!(
             message.body,
-            Body::RequestVote { pre: true, .. } | Body::Vote { pre: true, .. }
+            Body::RequestVote { pre_vote: true, .. } | Body::Vote { pre_vote: true, .. }
         );
         let Some(disk) = self.world.durable(node) else { return };
         let on_disk = disk.hard_state.term.max(disk.log.last().term);
         if needs_durable_term && self.lying_disk != Some(node) && on_disk < message.term {
             let (sent_term, kind) = (message.term.0, message.kind());
-            let report =
-                format!("{node} sent {kind} in term {sent_term}, but its durable term is {}", on_disk.0);
+            let report = format!(
+                "{node} sent {kind} in term {sent_term}, but its durable term is {}",
+                on_disk.0
+            );
             self.outcome.violations.push(report);
         }
     }
 
     fn process_events(&mut self) {
-        for event in std::mem::take(&mut self.out) {
+        for event in std::mem::take(&mut self.events) {
             match &event.kind {
-                SimEventKind::Traced(note) => {
-                    self.checker.observe(event.at, event.seq, event.node, note);
-                    if let shardlab_raft::RaftEvent::Committed { upto, .. } = note {
+                SimEventKind::Traced(raft_event) => {
+                    self.checker.observe(event.at, event.seq, event.node, raft_event);
+                    if let shardlab_raft::RaftEvent::Committed { upto, .. } = raft_event {
                         self.committed = self.committed.max(*upto);
                     }
                 }
                 SimEventKind::Fault(Fault::Started) => self.checker.on_started(event.node),
-                SimEventKind::Fault(Fault::Torn { .. }) => self.outcome.torn += 1,
+                SimEventKind::Fault(Fault::WritesTorn { .. }) => self.outcome.torn_writes += 1,
                 SimEventKind::Fault(Fault::Wiped) => {
-                    self.outcome.wiped += 1;
+                    self.outcome.wiped_disks += 1;
                     self.checker.on_wiped(event.node);
                 }
-                SimEventKind::Fault(Fault::Corrupted) => self.outcome.corrupted += 1,
+                SimEventKind::Fault(Fault::Corrupted) => self.outcome.corrupted_disks += 1,
                 SimEventKind::Replied { id, reply } => self.check_read(*id, reply, event.node),
                 SimEventKind::WriteCompleted { .. } => self.check_disk(event.node),
                 SimEventKind::Sent { message, .. } => self.check_term(event.node, message),
                 _ => {}
             }
             if let Some(replica) = self.world.machine(event.node) {
-                let here = (event.node, replica.checksum);
-                let there = *self.sums.entry(replica.node.applied()).or_insert(here);
-                if there.1 != here.1 {
+                let actual = (event.node, replica.checksum);
+                let expected = *self.checksums.entry(replica.node.applied()).or_insert(actual);
+                if expected.1 != actual.1 {
                     let index = replica.node.applied().0;
                     self.outcome
                         .violations
-                        .push(format!("states differ at {index}: {here:?} {there:?}"));
+                        .push(format!("states differ at {index}: {actual:?} {expected:?}"));
                 }
             }
         }
     }
 
     fn check_read(&mut self, id: RequestId, reply: &Reply, node: NodeId) {
-        let (Some(needed), Reply::ReadAt(index)) = (self.reads.remove(&id), reply) else { return };
+        let (Some(min_read_index), Reply::ReadAt(index)) = (self.reads.remove(&id), reply) else {
+            return;
+        };
         self.outcome.reads += 1;
-        let leads = self.world.machine(node).is_some_and(|it| it.node.role() == Role::Leader);
-        self.outcome.follower_reads += u32::from(!leads);
-        if *index < needed {
+        let is_leader =
+            self.world.machine(node).is_some_and(|replica| replica.node.role() == Role::Leader);
+        self.outcome.follower_reads += u32::from(!is_leader);
+        if *index < min_read_index {
             let report = format!(
                 "stale read on {node}: read index {}, but index {} was already committed",
-                index.0, needed.0
+                index.0, min_read_index.0
             );
             self.outcome.violations.push(report);
         }
     }
 
-    fn run(&mut self, duration: Duration) {
+    fn run_for(&mut self, duration: Duration) {
         let until = self.world.now() + duration;
         while self.world.next_due().is_some_and(|due| due <= until) {
             if self.world.seq() > MAX_EVENTS {
                 self.report_storm();
                 return;
             }
-            self.world.step(&mut self.out);
+            self.world.step(&mut self.events);
             self.process_events();
         }
         self.world.advance_to(until);
@@ -254,17 +264,17 @@ impl SwarmRun {
 
     fn report_storm(&mut self) {
         if !std::mem::replace(&mut self.storm_reported, true) {
-            let flights: Vec<String> =
-                self.world.in_flight().take(5).map(|flight| format!("{flight:?}")).collect();
-            self.outcome.violations.push(format!("message storm: {flights:#?}"));
+            let in_flight: Vec<String> =
+                self.world.in_flight().take(5).map(|message| format!("{message:?}")).collect();
+            self.outcome.violations.push(format!("message storm: {in_flight:#?}"));
         }
     }
 
     fn leaders(&self) -> Vec<NodeId> {
-        let leads = |node: &NodeId| {
-            self.world.machine(*node).is_some_and(|it| it.node.role() == Role::Leader)
+        let is_leader = |node: &NodeId| {
+            self.world.machine(*node).is_some_and(|replica| replica.node.role() == Role::Leader)
         };
-        (0..self.len()).map(NodeId).filter(leads).collect()
+        (0..self.node_count()).map(NodeId).filter(is_leader).collect()
     }
 
     fn submit(&mut self, node: NodeId, command: TestCommand) {
@@ -274,17 +284,17 @@ impl SwarmRun {
         }
         // Capture the commit index first: the reply may be immediate.
         self.process_events();
-        let needed = self.committed;
-        let mut out = Vec::new();
-        let id = self.world.request(node, command, &mut out);
+        let min_read_index = self.committed;
+        let mut events = Vec::new();
+        let id = self.world.request(node, command, &mut events);
         if is_read {
-            self.reads.insert(id, needed);
+            self.reads.insert(id, min_read_index);
         }
-        self.out.append(&mut out);
+        self.events.append(&mut events);
         self.process_events();
     }
 
-    fn write(&mut self) {
+    fn propose_commands(&mut self) {
         for leader in self.leaders() {
             let count = self.rng.between(1, 5);
             let commands = (0..count).map(|_| self.rng.next_u64() as u32).collect();
@@ -292,19 +302,19 @@ impl SwarmRun {
         }
     }
 
-    pub(crate) fn play(mut self, faults: u32) -> Outcome {
+    pub(crate) fn run_with_faults(mut self, faults: u32) -> Outcome {
         self.process_events();
-        self.run(Duration::millis(400));
+        self.run_for(Duration::millis(400));
         for _ in 0..faults {
             self.inject_random_fault();
             for _ in 0..self.rng.below(5) {
-                self.write();
+                self.propose_commands();
                 if self.rng.bernoulli(600_000) {
                     let (node, lease) = (self.random_node(), self.rng.bernoulli(500_000));
                     self.submit(node, TestCommand::Raft(Request::Read { lease }));
                 }
                 let pause = self.rng.between(1, self.max_pause_ms);
-                self.run(Duration::millis(pause));
+                self.run_for(Duration::millis(pause));
             }
         }
         self.heal_all();
@@ -342,15 +352,15 @@ impl SwarmRun {
         self.lacks_quorum_with_margin(down, 0)
     }
 
-    fn lacks_quorum_with_margin(&self, without: &[NodeId], spare: usize) -> bool {
+    fn lacks_quorum_with_margin(&self, unavailable: &[NodeId], margin: usize) -> bool {
         let is_intact = |node: NodeId, replica| {
-            !without.contains(&node)
+            !unavailable.contains(&node)
                 && self.world.durable(node).is_some_and(|disk| {
-                    let found = disk.recover();
-                    !found.data_lost && found.durable.replica == Some(replica)
+                    let recovered = disk.recover();
+                    !recovered.data_lost && recovered.durable.replica == Some(replica)
                 })
         };
-        let nodes = (0..self.len()).map(NodeId);
+        let nodes = (0..self.node_count()).map(NodeId);
         nodes.filter_map(|node| self.world.machine(node)).any(|replica| {
             let members = replica.node.members();
             [&members.voters, &members.outgoing].into_iter().any(|voters| {
@@ -358,7 +368,7 @@ impl SwarmRun {
                     .iter()
                     .filter(|node| is_intact(**node, members.replica_of(**node)))
                     .count();
-                2 * intact <= voters.len() + spare && !voters.is_empty()
+                2 * intact <= voters.len() + margin && !voters.is_empty()
             })
         })
     }
@@ -366,42 +376,42 @@ impl SwarmRun {
     /// An uncommitted membership can make a candidate depend on nodes that are down, or on learners
     /// that have followed a later leader and cannot campaign.
     fn is_membership_committed(&self) -> bool {
-        let nodes = (0..self.len()).filter_map(|node| self.world.machine(NodeId(node)));
-        nodes.into_iter().all(|it| it.node.membership_index() <= self.committed)
+        let nodes = (0..self.node_count()).filter_map(|node| self.world.machine(NodeId(node)));
+        nodes.into_iter().all(|replica| replica.node.membership_index() <= self.committed)
     }
 
     /// Crashes as many nodes as Raft tolerates and checks progress.
     fn check_minority_outage(&mut self) {
         let mut down: Vec<NodeId> = Vec::new();
-        let first = self.rng.below(u64::from(self.len())) as u32;
-        for node in (0..self.len()).map(|node| NodeId((node + first) % self.len())) {
+        let start = self.rng.below(u64::from(self.node_count())) as u32;
+        for node in (0..self.node_count()).map(|node| NodeId((node + start) % self.node_count())) {
             down.push(node);
             if self.lying_disk == Some(node) || self.lacks_quorum(&down) {
                 down.pop();
             }
         }
         for node in &down {
-            self.world.crash(*node, &mut self.out);
+            self.world.crash(*node, &mut self.events);
         }
         self.process_events();
-        self.outcome.down += down.len() as u32;
+        self.outcome.minority_outage_nodes += down.len() as u32;
         self.check_progress(&down);
         for node in &down {
-            self.world.start(*node, &mut self.out);
+            self.world.start(*node, &mut self.events);
         }
         self.process_events();
     }
 
     /// A healed cluster must commit within `LIVENESS_TIMEOUT`.
     fn check_progress(&mut self, down: &[NodeId]) {
-        let before = self.committed;
+        let initial_commit = self.committed;
         let until = self.world.now() + LIVENESS_TIMEOUT;
         let mut committed_at = Time::NEVER;
         while self.world.now() < until && self.world.seq() <= MAX_EVENTS {
-            self.write();
-            self.run(Duration::millis(50));
+            self.propose_commands();
+            self.run_for(Duration::millis(50));
             // Require more than a new leader's no-op, so that commands commit too.
-            if self.committed.0 > before.0 + 2 {
+            if self.committed.0 > initial_commit.0 + 2 {
                 committed_at = self.world.now();
                 break;
             }
@@ -410,9 +420,10 @@ impl SwarmRun {
             // A late membership change made the quorum depend on a lost disk.
             self.outcome.quorum_lost = true;
         } else if committed_at == Time::NEVER {
-            let (gone, node_summaries) = (down.len(), self.node_summaries());
-            let report =
-                format!("no progress after the last fault with {gone} nodes down: {node_summaries:#?}");
+            let (down_count, node_summaries) = (down.len(), self.node_summaries());
+            let report = format!(
+                "no progress after the last fault with {down_count} nodes down: {node_summaries:#?}"
+            );
             self.outcome.violations.push(report);
         }
     }
@@ -422,12 +433,12 @@ impl SwarmRun {
         let committed = self.committed;
         let until = self.world.now() + LIVENESS_TIMEOUT;
         while self.world.now() < until && self.world.seq() <= MAX_EVENTS {
-            self.run(Duration::millis(50));
+            self.run_for(Duration::millis(50));
             let leader = self.leaders().pop().and_then(|leader| self.world.machine(leader));
-            let behind = |node: NodeId| {
-                self.world.machine(node).is_none_or(|it| it.node.applied() < committed)
+            let is_lagging = |node: NodeId| {
+                self.world.machine(node).is_none_or(|replica| replica.node.applied() < committed)
             };
-            if leader.is_some_and(|it| !it.node.members().all_nodes().any(behind)) {
+            if leader.is_some_and(|replica| !replica.node.members().all_nodes().any(is_lagging)) {
                 return;
             }
         }
@@ -435,16 +446,17 @@ impl SwarmRun {
             self.outcome.quorum_lost = true;
         } else {
             let node_summaries = self.node_summaries();
-            self.outcome
-                .violations
-                .push(format!("a member has not applied index {}: {node_summaries:#?}", committed.0));
+            self.outcome.violations.push(format!(
+                "a member has not applied index {}: {node_summaries:#?}",
+                committed.0
+            ));
         }
     }
 
     fn node_summaries(&self) -> Vec<String> {
-        let nodes = (0..self.len()).filter_map(|node| self.world.machine(NodeId(node)));
-        let describe = |it: &Replica| {
-            let node = &it.node;
+        let nodes = (0..self.node_count()).filter_map(|node| self.world.machine(NodeId(node)));
+        let describe = |replica: &Replica| {
+            let node = &replica.node;
             let (last, incoming) = (node.log().last(), node.incoming_snapshot());
             format!(
                 "{:?} {:?} {} last {last} commit {} {:?} {incoming:?}",

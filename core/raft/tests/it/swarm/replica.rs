@@ -9,7 +9,7 @@ use shardlab_raft::machine::{Reply, Request};
 use shardlab_raft::{Config, Durable, EntryData, Message, Node, Payload, RaftEvent, Timer, Write};
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Default)]
-pub(crate) struct Numbers;
+pub(crate) struct TestPayload;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub(crate) struct Checksum {
@@ -17,7 +17,7 @@ pub(crate) struct Checksum {
     pub(crate) digest: u64,
 }
 
-impl Payload for Numbers {
+impl Payload for TestPayload {
     type Command = u32;
     type State = Checksum;
     fn command_bytes(_: &u32) -> u64 {
@@ -33,19 +33,19 @@ impl Payload for Numbers {
 
 #[derive(Clone, Debug)]
 pub(crate) struct Replica {
-    pub(crate) node: Node<Numbers>,
+    pub(crate) node: Node<TestPayload>,
     pub(crate) checksum: Checksum,
 }
 
 #[derive(Clone, Debug, PartialEq, Hash)]
 pub(crate) enum TestCommand {
-    Raft(Request<Numbers>),
+    Raft(Request<TestPayload>),
     Compact,
 }
 
 impl Replica {
     fn apply(&mut self) {
-        if let Some(snapshot) = self.node.next_installed() {
+        if let Some(snapshot) = self.node.take_unapplied_snapshot() {
             self.checksum = snapshot.state;
         }
         while let Some((_, entry)) = self.node.next_committed() {
@@ -57,9 +57,9 @@ impl Replica {
     }
 }
 
-impl Embeds<Node<Numbers>> for Replica {
-    fn lift_trace_event(note: RaftEvent<Numbers>) -> Self::TraceEvent {
-        note
+impl Embeds<Node<TestPayload>> for Replica {
+    fn lift_trace_event(event: RaftEvent<TestPayload>) -> Self::TraceEvent {
+        event
     }
 
     fn lift_reply(reply: Reply) -> Reply {
@@ -69,16 +69,16 @@ impl Embeds<Node<Numbers>> for Replica {
 
 impl Machine for Replica {
     type Config = Rc<Config>;
-    type Durable = Durable<Numbers>;
-    type Write = Write<Numbers>;
-    type Message = Message<Numbers>;
+    type Durable = Durable<TestPayload>;
+    type Write = Write<TestPayload>;
+    type Message = Message<TestPayload>;
     type Timer = Timer;
     type Request = TestCommand;
     type Reply = Reply;
-    type TraceEvent = RaftEvent<Numbers>;
+    type TraceEvent = RaftEvent<TestPayload>;
 
     fn boot(config: &Rc<Config>, durable: &Self::Durable, ctx: &mut Context<'_, Self>) -> Self {
-        let node = ctx.within(|inner| Node::start(config, durable, inner));
+        let node = ctx.run_embedded(|inner| Node::start(config, durable, inner));
         let mut replica = Self { node, checksum: Checksum::default() };
         replica.apply();
         replica
@@ -90,7 +90,7 @@ impl Machine for Replica {
 
     fn step(&mut self, input: Input<Self>, ctx: &mut Context<'_, Self>) {
         let mut read = None;
-        ctx.within(|ctx: &mut Context<'_, Node<Numbers>>| match input {
+        ctx.run_embedded(|ctx: &mut Context<'_, Node<TestPayload>>| match input {
             Input::Message { from, message } => self.node.receive(from, &message, ctx),
             Input::Timer(timer) => self.node.on_timer(timer, ctx),
             Input::WriteFailed(_) => ctx.halt(),
@@ -111,7 +111,7 @@ impl Machine for Replica {
                         self.node.read(u64::from(id.0), u64::from(id.0), lease, ctx);
                         Ok(Reply::Accepted)
                     }
-                    Request::Members(voters, learners) => {
+                    Request::Members { voters, learners } => {
                         self.node.reconfigure(&voters, &learners, ctx).map(|_| Reply::Accepted)
                     }
                     Request::Transfer(to) => self.node.transfer(to, ctx).map(|()| Reply::Accepted),
@@ -129,7 +129,7 @@ impl Machine for Replica {
     }
 
     fn tear_write(write: Self::Write, rng: &mut Rng) -> Option<Self::Write> {
-        <Node<Numbers> as Machine>::tear_write(write, rng)
+        <Node<TestPayload> as Machine>::tear_write(write, rng)
     }
 
     fn wiped_disk(_: &Self::Config) -> Self::Durable {
@@ -137,7 +137,7 @@ impl Machine for Replica {
     }
 
     fn corrupt(durable: &mut Self::Durable, rng: &mut Rng) -> bool {
-        <Node<Numbers> as Machine>::corrupt(durable, rng)
+        <Node<TestPayload> as Machine>::corrupt(durable, rng)
     }
 
     fn disk_bytes(durable: &Self::Durable) -> u64 {

@@ -52,24 +52,28 @@ pub trait DynSpec: DynEq {
         resolve: &dyn Fn(&str) -> Vec<String>,
     ) -> Option<bool>;
     fn check(&self, reader: &mut Reader<'_, '_>, others: &[&Spec]) -> ParseResult<()>;
-    fn clock_drift_warning(&self, clocks: (i32, i32), modes: &[OperationMode]) -> Option<String>;
+    fn clock_drift_warning(
+        &self,
+        drift_range_ppm: (i32, i32),
+        modes: &[OperationMode],
+    ) -> Option<String>;
     /// Creates the cluster's empty metrics.
     fn new_metrics(&self) -> LabMetrics;
     fn build(&self, context: &mut dyn BuildContext) -> ClusterState;
     fn apply_change(
         &self,
-        built: &ClusterState,
+        state: &ClusterState,
         change: &TopologyChange,
         context: &mut dyn BuildContext,
     );
     fn client_config(
         &self,
         name: &str,
-        built: &ClusterState,
+        state: &ClusterState,
         context: &mut dyn BuildContext,
     ) -> Option<Config>;
     fn client_request(&self, operation: &ClientOperation) -> Option<Request>;
-    fn explain_event(&self, history: TraceView<'_>, seq: u32) -> Vec<ExplanationStep>;
+    fn explain_event(&self, trace: TraceView<'_>, seq: u32) -> Vec<ExplanationStep>;
     fn preload(&self, durable: &mut Durable, batch: &Rc<Batch>);
 }
 
@@ -111,9 +115,13 @@ impl<L: Lab> DynSpec for Typed<L, L::Spec> {
         self.0.check(reader, others.iter().filter_map(|other| other.get::<L>()))
     }
 
-    fn clock_drift_warning(&self, clocks: (i32, i32), modes: &[OperationMode]) -> Option<String> {
+    fn clock_drift_warning(
+        &self,
+        drift_range_ppm: (i32, i32),
+        modes: &[OperationMode],
+    ) -> Option<String> {
         self.0.clock_drift_warning(
-            clocks,
+            drift_range_ppm,
             &mut modes.iter().filter_map(OperationMode::get::<L>).copied(),
         )
     }
@@ -128,30 +136,30 @@ impl<L: Lab> DynSpec for Typed<L, L::Spec> {
 
     fn apply_change(
         &self,
-        built: &ClusterState,
+        state: &ClusterState,
         change: &TopologyChange,
         context: &mut dyn BuildContext,
     ) {
-        if let Some(built) = built.get::<L>() {
-            self.0.apply_change(built, change, &mut Builder::new(context));
+        if let Some(state) = state.get::<L>() {
+            self.0.apply_change(state, change, &mut Builder::new(context));
         }
     }
 
     fn client_config(
         &self,
         name: &str,
-        built: &ClusterState,
+        state: &ClusterState,
         context: &mut dyn BuildContext,
     ) -> Option<Config> {
-        self.0.client_config(name, built.get::<L>()?, &Builder::new(context)).map(Config::new::<L>)
+        self.0.client_config(name, state.get::<L>()?, &Builder::new(context)).map(Config::new::<L>)
     }
 
     fn client_request(&self, operation: &ClientOperation) -> Option<Request> {
         L::Spec::client_request(operation).map(Request::new::<L>)
     }
 
-    fn explain_event(&self, history: TraceView<'_>, seq: u32) -> Vec<ExplanationStep> {
-        L::Spec::explain_event(history, seq)
+    fn explain_event(&self, trace: TraceView<'_>, seq: u32) -> Vec<ExplanationStep> {
+        L::Spec::explain_event(trace, seq)
     }
 
     fn preload(&self, durable: &mut Durable, batch: &Rc<Batch>) {
@@ -274,7 +282,7 @@ pub trait DynCommand: DynEq + DynClone {
     /// Returns `None` for a node of another lab.
     fn command_request(
         &self,
-        built: &mut [ClusterState],
+        state: &mut [ClusterState],
         world: &World<Process>,
         nodes: &NodeTable,
         node: NodeId,
@@ -306,14 +314,14 @@ impl<L: Lab> DynCommand for Typed<L, <L::Spec as Setup>::Command> {
 
     fn command_request(
         &self,
-        built: &mut [ClusterState],
+        state: &mut [ClusterState],
         world: &World<Process>,
         nodes: &NodeTable,
         node: NodeId,
     ) -> Option<Request> {
         let cluster = ClusterView::<L>::new(world, nodes, nodes.get(node)?.cluster);
         cluster.config(node)?;
-        let built = Typed::<L, _>::downcast_mut(&mut *built.get_mut(cluster.cluster_index())?.0)?;
-        L::Spec::command_request(&self.0, built, cluster, node).map(Request::new::<L>)
+        let state = Typed::<L, _>::downcast_mut(&mut *state.get_mut(cluster.cluster_index())?.0)?;
+        L::Spec::command_request(&self.0, state, cluster, node).map(Request::new::<L>)
     }
 }

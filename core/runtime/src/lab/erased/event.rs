@@ -49,7 +49,7 @@ pub trait DynMessage: Any + Debug {
     /// Name of the message's type.
     fn kind(&self) -> &'static str;
     /// Glyph that the message is drawn with.
-    fn form(&self) -> MessageClass;
+    fn class(&self) -> MessageClass;
     /// One-line description.
     fn text(&self, nodes: &NodeTable) -> String;
     /// Role in serving client reads.
@@ -71,14 +71,14 @@ impl<L: Lab> DynMessage for Typed<L, L::Message> {
     }
 
     fn abridged(&self, digest: u64) -> Option<Message> {
-        L::abridged(&self.0, digest).map(Message::new::<L>)
+        L::summarize_for_trace(&self.0, digest).map(Message::new::<L>)
     }
 
     fn kind(&self) -> &'static str {
         (L::FORMAT.message_kind)(&self.0)
     }
 
-    fn form(&self) -> MessageClass {
+    fn class(&self) -> MessageClass {
         (L::FORMAT.message_class)(&self.0)
     }
 
@@ -207,7 +207,7 @@ pub trait DynEvent: Any + Debug {
     fn attempt_outcome(&self) -> Option<AttemptOutcome>;
     fn describe(&self, nodes: &NodeTable) -> EventDescription;
     fn trigger(&self, node: NodeId) -> Option<Trigger>;
-    fn mark(&self) -> TimelineMarker;
+    fn marker(&self) -> TimelineMarker;
 }
 
 impl<L: Lab> DynEvent for Typed<L, L::Event> {
@@ -235,7 +235,7 @@ impl<L: Lab> DynEvent for Typed<L, L::Event> {
         (L::FORMAT.trigger)(&self.0, node)
     }
 
-    fn mark(&self) -> TimelineMarker {
+    fn marker(&self) -> TimelineMarker {
         (L::FORMAT.marker)(&self.0)
     }
 }
@@ -310,11 +310,11 @@ impl TraceEvent {
 
     /// Timeline marker.
     #[must_use]
-    pub fn mark(&self) -> TimelineMarker {
+    pub fn marker(&self) -> TimelineMarker {
         match self {
             Self::Client(_) => TimelineMarker::Hidden,
-            Self::Lab(event) => event.mark(),
-            Self::Script(event) => event.mark(),
+            Self::Lab(event) => event.marker(),
+            Self::Script(event) => event.marker(),
         }
     }
 }

@@ -88,8 +88,10 @@ impl<L: Lab> DynMonitor for Typed<L, L::Monitor> {
 
 fn observation<L: Lab>(event: &Event<Process>) -> Option<Observation<'_, L::Event>> {
     match &event.kind {
-        SimEventKind::Traced(TraceEvent::Client(note)) => Some(Observation::Client(note)),
-        SimEventKind::Traced(note) => note.get::<L>().map(Observation::Lab),
+        SimEventKind::Traced(TraceEvent::Client(trace_event)) => {
+            Some(Observation::Client(trace_event))
+        }
+        SimEventKind::Traced(trace_event) => trace_event.get::<L>().map(Observation::Lab),
         SimEventKind::WriteCompleted { .. } => Some(Observation::WriteCompleted),
         SimEventKind::Fault(fault) => Some(Observation::Fault(*fault)),
         _ => None,

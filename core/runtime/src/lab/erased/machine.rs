@@ -77,7 +77,7 @@ impl Machine for Process {
         message.entries()
     }
 
-    fn abridged(message: &Message, digest: u64) -> Option<Message> {
+    fn summarize_for_trace(message: &Message, digest: u64) -> Option<Message> {
         message.abridged(digest)
     }
 
@@ -86,7 +86,7 @@ impl Machine for Process {
     }
 
     fn write_seeks(write: &Write) -> u32 {
-        write.0.locations()
+        write.0.seeks()
     }
 }
 
@@ -104,7 +104,7 @@ fn erase_effect<L: Lab>(effect: Effect<L>) -> Effect<Process> {
         Effect::Persist(write) => Effect::Persist(Write::new::<L>(write)),
         Effect::Fence => Effect::Fence,
         Effect::Reply { id, reply } => Effect::Reply { id, reply },
-        Effect::Trace(note) => Effect::Trace(TraceEvent::new::<L>(note)),
+        Effect::Trace(event) => Effect::Trace(TraceEvent::new::<L>(event)),
         Effect::Halt => Effect::Halt,
     }
 }
@@ -142,7 +142,7 @@ dyn_clone::clone_trait_object!(DynProcess);
 impl<L: Lab> DynProcess for Typed<L, L> {
     fn handle(&mut self, input: Input<Process>, ctx: &mut Context<'_, Process>) {
         if let Some(input) = downcast_input(input) {
-            ctx.mapped(erase_effect::<L>, |ctx| self.0.step(input, ctx));
+            ctx.run_mapped(erase_effect::<L>, |ctx| self.0.step(input, ctx));
         }
     }
 
@@ -196,7 +196,7 @@ pub trait DynConfig: Any + Debug {
 impl<L: Lab> DynConfig for Typed<L, L::Config> {
     fn boot(&self, durable: &Durable, ctx: &mut Context<'_, Process>) -> Process {
         let durable = durable.get::<L>().expect("a disk is created from its node's configuration");
-        Process::new(ctx.mapped(erase_effect::<L>, |ctx| L::boot(&self.0, durable, ctx)))
+        Process::new(ctx.run_mapped(erase_effect::<L>, |ctx| L::boot(&self.0, durable, ctx)))
     }
 
     fn new_disk(&self) -> Durable {
@@ -278,7 +278,7 @@ trait DynWrite: Debug + DynClone {
     fn apply(self: Box<Self>, durable: &mut Durable);
     fn tear(self: Box<Self>, rng: &mut Rng) -> Option<Write>;
     fn bytes(&self) -> u64;
-    fn locations(&self) -> u32;
+    fn seeks(&self) -> u32;
 }
 
 dyn_clone::clone_trait_object!(DynWrite);
@@ -296,7 +296,7 @@ impl<L: Lab> DynWrite for Typed<L, L::Write> {
         L::write_bytes(&self.0)
     }
 
-    fn locations(&self) -> u32 {
+    fn seeks(&self) -> u32 {
         L::write_seeks(&self.0)
     }
 }

@@ -65,8 +65,8 @@ impl<L: Lab> DynMetrics for Typed<L, L::Metrics> {
         }
     }
 
-    fn record_completion(&mut self, ended: &CompletedOp, at: Time) {
-        self.0.record_completion(ended, at);
+    fn record_completion(&mut self, completed: &CompletedOp, at: Time) {
+        self.0.record_completion(completed, at);
     }
 
     fn record_processing(&mut self, message: &Message, elapsed: Duration, at: Time) {

@@ -76,11 +76,14 @@ impl ReplicaLedger {
     /// Live keys with fewer than `replicas` up-to-date replicas.
     #[must_use]
     pub fn under_replicated(&self, replicas: usize) -> u64 {
-        if let Some(disks) = &self.disks {
-            let mut ends: Vec<u64> = disks.last_index.values().copied().collect();
-            ends.sort_by(|one, two| two.cmp(one));
-            let end = replicas.checked_sub(1).map_or(Some(u64::MAX), |at| ends.get(at).copied());
-            return end.map_or(self.keys, |end| disks.keys_after(end));
+        if let Some(logs) = &self.logs {
+            let mut last_indexes: Vec<u64> = logs.last_index.values().copied().collect();
+            last_indexes.sort_by(|a, b| b.cmp(a));
+            let replicated_index = replicas
+                .checked_sub(1)
+                .map_or(Some(u64::MAX), |index| last_indexes.get(index).copied());
+            return replicated_index
+                .map_or(self.keys, |replicated_index| logs.keys_after(replicated_index));
         }
         let is_under_replicated = |entry: &&LedgerEntry| {
             let up_to_date =
@@ -108,8 +111,8 @@ impl ReplicaLedger {
     pub fn density(&self, buckets: usize) -> Vec<u32> {
         let mut counts = alloc::vec![0; buckets.max(1)];
         for entry in self.entries.iter() {
-            let at = (u128::from(entry.key.position()) * counts.len() as u128) >> 64;
-            counts[at as usize] += 1;
+            let index = (u128::from(entry.key.position()) * counts.len() as u128) >> 64;
+            counts[index as usize] += 1;
         }
         counts
     }

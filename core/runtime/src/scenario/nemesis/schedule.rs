@@ -33,7 +33,7 @@ struct FaultSchedule {
     lossy_until: Time,
     /// Nodes that have joined and not left.
     added_nodes: Vec<String>,
-    joined: usize,
+    join_count: usize,
     /// The smallest membership ever requested.
     min_members: usize,
     leader_fault_until: Time,
@@ -45,7 +45,7 @@ impl FaultSchedule {
     }
 
     /// True if one more disk may be lost now.
-    fn tolerates_disk_loss(&self, targets: &NemesisTargets, index: usize, at: Time) -> bool {
+    fn tolerates_disk_loss(&self, targets: &NemesisTargets, node_index: usize, at: Time) -> bool {
         // A node that was down lacks writes until it has caught up.
         let catch_up = CATCH_UP_TIME;
         let is_lagging = |node: &NodeFaults| {
@@ -63,23 +63,24 @@ impl FaultSchedule {
         {
             return false;
         }
-        let lost = (0..).zip(&self.nodes).filter(|(other, node)| *other != index && is_lost(node));
+        let lost =
+            (0..).zip(&self.nodes).filter(|(other, node)| *other != node_index && is_lost(node));
         let tolerated = match targets.supports("members") {
             true => targets.tolerated_disk_losses.min(self.min_members.saturating_sub(1) / 2),
             false => targets.tolerated_disk_losses,
         };
-        self.nodes[index].unsynced_until <= at && lost.count() < tolerated
+        self.nodes[node_index].unsynced_until <= at && lost.count() < tolerated
     }
 
-    fn add_outage(&mut self, index: usize, at: Time, end: Time, commands: [String; 2]) {
-        let [first, last] = commands;
-        self.push(at, first);
-        self.push(end, last);
-        self.nodes[index].down_until = end;
+    fn add_outage(&mut self, node_index: usize, at: Time, end: Time, commands: [String; 2]) {
+        let [fault_command, recovery_command] = commands;
+        self.push(at, fault_command);
+        self.push(end, recovery_command);
+        self.nodes[node_index].down_until = end;
     }
 
-    fn mark_disk_lost(&mut self, targets: &NemesisTargets, index: usize, end: Time) {
-        self.nodes[index].disk_lost_until =
+    fn mark_disk_lost(&mut self, targets: &NemesisTargets, node_index: usize, end: Time) {
+        self.nodes[node_index].disk_lost_until =
             targets.repair_time.map_or(Time::NEVER, |repair_time| end + repair_time);
     }
 }
@@ -88,11 +89,11 @@ impl FaultSchedule {
 pub(super) fn generate_schedule(
     spec: &NemesisSpec,
     seed: u64,
-    number: u64,
+    statement_index: u64,
     targets: &NemesisTargets,
 ) -> Vec<String> {
     let nodes = &targets.nodes;
-    let mut rng = Rng::derive(seed, NEMESIS_RNG_STREAM + number);
+    let mut rng = Rng::derive(seed, NEMESIS_RNG_STREAM + statement_index);
     let faults = select_faults(spec, targets, &mut rng);
     let mut schedule = FaultSchedule {
         commands: Vec::new(),
@@ -101,7 +102,7 @@ pub(super) fn generate_schedule(
         link_fault_until: Time::ZERO,
         lossy_until: Time::ZERO,
         added_nodes: Vec::new(),
-        joined: 0,
+        join_count: 0,
         min_members: nodes.len(),
         leader_fault_until: Time::ZERO,
     };
@@ -112,12 +113,12 @@ pub(super) fn generate_schedule(
         let fault = faults[rng.below(faults.len() as u64) as usize];
         let end = at + random_duration(&mut rng, spec.duration);
         let end = end.min(spec.until);
-        let index = rng.below(nodes.len() as u64) as usize;
+        let node_index = rng.below(nodes.len() as u64) as usize;
         if !(spec.targets_leader
             && rng.bernoulli(50 * PERCENT)
             && add_leader_fault(fault, (at, end), &mut schedule, &mut rng))
         {
-            add_fault(fault, (at, end), index, targets, &mut schedule, &mut rng);
+            add_fault(fault, (at, end), node_index, targets, &mut schedule, &mut rng);
         }
         at += random_duration(&mut rng, spec.interval).max(MIN_FAULT_INTERVAL);
     }
@@ -140,15 +141,15 @@ fn select_faults(spec: &NemesisSpec, targets: &NemesisTargets, rng: &mut Rng) ->
     if faults.len() == spec.faults.len() {
         return faults;
     }
-    let all = NEMESIS_FAULTS.iter().map(|(keyword, _)| *keyword);
-    let known: Vec<&'static str> = all
+    let all_faults = NEMESIS_FAULTS.iter().map(|(keyword, _)| *keyword);
+    let candidates: Vec<&'static str> = all_faults
         .filter(|keyword| *keyword != MIX && targets.supports(keyword) && !faults.contains(keyword))
         .collect();
-    let share = rng.between(150_000, 700_000) as u32;
-    let before = faults.len();
-    faults.extend(known.iter().copied().filter(|_| rng.bernoulli(share)));
-    if faults.len() == before
-        && let Some(keyword) = known.get(rng.below(known.len().max(1) as u64) as usize)
+    let inclusion_ppm = rng.between(150_000, 700_000) as u32;
+    let explicit_count = faults.len();
+    faults.extend(candidates.iter().copied().filter(|_| rng.bernoulli(inclusion_ppm)));
+    if faults.len() == explicit_count
+        && let Some(keyword) = candidates.get(rng.below(candidates.len().max(1) as u64) as usize)
     {
         faults.push(keyword);
     }
@@ -170,22 +171,23 @@ fn add_leader_fault(
     {
         return false;
     }
-    let [first, last] = match fault {
+    let [fault_command, recovery_command] = match fault {
         "crash" => [String::from("crash leader"), String::from("restart leader")],
         "pause" => [String::from("pause leader"), String::from("resume leader")],
         "partition" => [String::from("partition leader | others"), String::from("heal")],
         "one-way" => {
             let outbound = rng.bernoulli(50 * PERCENT);
-            let cut = if outbound { "partition leader -> others" } else { "partition others -> leader" };
-            [String::from(cut), String::from("heal")]
+            let partition_command =
+                if outbound { "partition leader -> others" } else { "partition others -> leader" };
+            [String::from(partition_command), String::from("heal")]
         }
         _ => return false,
     };
     if matches!(fault, "partition" | "one-way") {
         schedule.partitioned_until = end;
     }
-    schedule.push(at, first);
-    schedule.push(end, last);
+    schedule.push(at, fault_command);
+    schedule.push(end, recovery_command);
     schedule.leader_fault_until = end;
     true
 }
@@ -194,20 +196,20 @@ fn add_leader_fault(
 fn add_fault(
     fault: &str,
     (at, end): (Time, Time),
-    index: usize,
+    node_index: usize,
     targets: &NemesisTargets,
     schedule: &mut FaultSchedule,
     rng: &mut Rng,
 ) {
     let nodes = &targets.nodes;
-    let node = &nodes[index];
-    let is_up = schedule.nodes[index].down_until <= at;
+    let node = &nodes[node_index];
+    let is_up = schedule.nodes[node_index].down_until <= at;
     // Never crash a node whose disk lies about fsync: no protocol tolerates that.
-    let may_crash = is_up && schedule.nodes[index].unsynced_until <= at;
+    let may_crash = is_up && schedule.nodes[node_index].unsynced_until <= at;
     match fault {
         "crash" if may_crash => {
             schedule.add_outage(
-                index,
+                node_index,
                 at,
                 end,
                 [format!("crash {node}"), format!("restart {node}")],
@@ -215,7 +217,7 @@ fn add_fault(
         }
         "pause" if is_up => {
             schedule.add_outage(
-                index,
+                node_index,
                 at,
                 end,
                 [format!("pause {node}"), format!("resume {node}")],
@@ -224,7 +226,7 @@ fn add_fault(
         "tear" if may_crash => {
             schedule.push(at, format!("tear {node}"));
             schedule.add_outage(
-                index,
+                node_index,
                 at,
                 end,
                 [format!("crash {node}"), format!("restart {node}")],
@@ -232,38 +234,38 @@ fn add_fault(
         }
         // The first failed write halts the node, so restart it once space is available.
         "full" if may_crash => {
-            let size =
-                targets.disk_sizes[index].map_or(String::from("none"), |size| format!("{size}B"));
+            let size = targets.disk_sizes[node_index]
+                .map_or(String::from("none"), |size| format!("{size}B"));
             schedule.push(at, format!("disk {node} full"));
             schedule.push(end, format!("disk {node} size {size}"));
             schedule.push(end, format!("restart {node}"));
-            schedule.nodes[index].down_until = end;
+            schedule.nodes[node_index].down_until = end;
         }
-        "wipe" if may_crash && schedule.tolerates_disk_loss(targets, index, at) => {
+        "wipe" if may_crash && schedule.tolerates_disk_loss(targets, node_index, at) => {
             schedule.add_outage(
-                index,
+                node_index,
                 at,
                 end,
                 [format!("wipe {node}"), format!("restart {node}")],
             );
-            schedule.mark_disk_lost(targets, index, end);
+            schedule.mark_disk_lost(targets, node_index, end);
         }
         // Corruption is detected on restart.
-        "corrupt" if may_crash && schedule.tolerates_disk_loss(targets, index, at) => {
+        "corrupt" if may_crash && schedule.tolerates_disk_loss(targets, node_index, at) => {
             schedule.add_outage(
-                index,
+                node_index,
                 at,
                 end,
                 [format!("corrupt {node}"), format!("restart {node}")],
             );
-            schedule.mark_disk_lost(targets, index, end);
+            schedule.mark_disk_lost(targets, node_index, end);
         }
-        "lie" if may_crash && schedule.tolerates_disk_loss(targets, index, at) => {
+        "lie" if may_crash && schedule.tolerates_disk_loss(targets, node_index, at) => {
             let lag = random_duration(rng, (Duration::millis(1), Duration::millis(200)));
             schedule.push(at, format!("disk {node} lie {}", format_time(Time(lag.0))));
             schedule.push(end, format!("disk {node} honest"));
-            schedule.nodes[index].unsynced_until = end + lag + Duration::millis(500);
-            schedule.nodes[index].down_until = end;
+            schedule.nodes[node_index].unsynced_until = end + lag + Duration::millis(500);
+            schedule.nodes[node_index].down_until = end;
         }
         "blackout"
             if schedule
@@ -271,9 +273,9 @@ fn add_fault(
                 .iter()
                 .all(|node| node.down_until <= at && node.unsynced_until <= at) =>
         {
-            let all = nodes.join(" ");
-            schedule.push(at, format!("crash {all}"));
-            schedule.push(end, format!("restart {all}"));
+            let all_nodes = nodes.join(" ");
+            schedule.push(at, format!("crash {all_nodes}"));
+            schedule.push(end, format!("restart {all_nodes}"));
             for node in &mut schedule.nodes {
                 node.down_until = end;
             }
@@ -282,20 +284,21 @@ fn add_fault(
             let mut left: Vec<&str> = Vec::new();
             let mut right: Vec<&str> = Vec::new();
             for (other, name) in nodes.iter().enumerate() {
-                let here = other == index || rng.bernoulli(40 * PERCENT);
-                if here { left.push(name) } else { right.push(name) }
+                let is_left = other == node_index || rng.bernoulli(40 * PERCENT);
+                if is_left { left.push(name) } else { right.push(name) }
             }
             if right.is_empty() {
                 right.extend(left.pop());
             }
-            let sign = if fault == "partition" { "|" } else { "->" };
-            schedule.push(at, format!("partition {} {sign} {}", left.join(" "), right.join(" ")));
+            let separator = if fault == "partition" { "|" } else { "->" };
+            schedule
+                .push(at, format!("partition {} {separator} {}", left.join(" "), right.join(" ")));
             schedule.push(end, String::from("heal"));
             schedule.partitioned_until = end;
         }
         "lose" | "duplicate" | "reorder" if schedule.link_fault_until <= at => {
-            let share = rng.between(5, 30);
-            schedule.push(at, format!("{fault} {share}%"));
+            let percent = rng.between(5, 30);
+            schedule.push(at, format!("{fault} {percent}%"));
             schedule.push(end, format!("{fault} 0%"));
             schedule.link_fault_until = end;
             if fault == "lose" {
@@ -307,43 +310,43 @@ fn add_fault(
             schedule.push(end, format!("slow {node} 1x"));
         }
         "replay" if nodes.len() > 1 => {
-            let other = (index as u64 + rng.between(1, nodes.len() as u64 - 1)) as usize;
+            let other = (node_index as u64 + rng.between(1, nodes.len() as u64 - 1)) as usize;
             let to = &nodes[other % nodes.len()];
             schedule.push(at, format!("duplicate {node} -> {to}"));
             schedule.push(at, format!("delay {node} -> {to} by {}ms", rng.between(1, 1_000)));
         }
         "skew" => {
-            let by = rng.between(1, 200);
+            let offset_millis = rng.between(1, 200);
             let sign = if rng.bernoulli(50 * PERCENT) { "-" } else { "" };
-            schedule.push(at, format!("skew {node} {sign}{by}ms"));
+            schedule.push(at, format!("skew {node} {sign}{offset_millis}ms"));
         }
         "jump" => {
-            let by = rng.between(1, 60);
+            let offset_seconds = rng.between(1, 60);
             let sign = if rng.bernoulli(50 * PERCENT) { "-" } else { "" };
-            schedule.push(at, format!("skew {node} {sign}{by}s"));
+            schedule.push(at, format!("skew {node} {sign}{offset_seconds}s"));
         }
         "transfer" => schedule.push(at, format!("transfer leader to {node}")),
         "campaign" => schedule.push(at, format!("campaign {node}")),
         "members" => {
             let members: Vec<usize> = (0..nodes.len())
-                .filter(|other| *other == index || rng.bernoulli(70 * PERCENT))
+                .filter(|other| *other == node_index || rng.bernoulli(70 * PERCENT))
                 .collect();
             // A majority of the new membership must have intact disks.
             let is_lost = |other: &&usize| {
                 let node = &schedule.nodes[**other];
                 node.disk_lost_until > at || node.unsynced_until > at
             };
-            let lost = members.iter().filter(is_lost).count();
-            if 2 * lost < members.len() {
+            let lost_disks = members.iter().filter(is_lost).count();
+            if 2 * lost_disks < members.len() {
                 let names: Vec<&str> = members.iter().map(|other| nodes[*other].as_str()).collect();
                 schedule.push(at, format!("members {}", names.join(" ")));
                 schedule.min_members = schedule.min_members.min(members.len());
             }
         }
         "snapshot" => schedule.push(at, format!("snapshot {node}")),
-        "join" if schedule.joined < MAX_JOINS => {
-            schedule.joined += 1;
-            let added = format!("n{}", nodes.len() + schedule.joined);
+        "join" if schedule.join_count < MAX_JOINS => {
+            schedule.join_count += 1;
+            let added = format!("n{}", nodes.len() + schedule.join_count);
             schedule.push(at, format!("join {added}"));
             schedule.added_nodes.push(added);
         }

@@ -28,15 +28,15 @@ pub(super) struct NemesisTargets {
 }
 
 impl NemesisTargets {
-    pub(super) fn of(scenario: &Scenario) -> Self {
+    pub(super) fn from_scenario(scenario: &Scenario) -> Self {
         let node_count =
             scenario.active_clusters().map(|cluster| cluster.common.nodes).max().unwrap_or(0);
-        let known = |fault: &&str| {
+        let is_supported = |fault: &&str| {
             scenario.active_clusters().any(|it| it.kind.lab().faults.contains(fault))
         };
         let mut targets = Self {
             nodes: (1..=node_count).map(|number| format!("n{number}")).collect(),
-            lab_faults: LAB_SPECIFIC_FAULTS.iter().copied().filter(known).collect(),
+            lab_faults: LAB_SPECIFIC_FAULTS.iter().copied().filter(is_supported).collect(),
             supports_join: scenario.active_clusters().any(|it| it.kind.lab().supports_join),
             tolerated_disk_losses: usize::MAX,
             repair_time: scenario
@@ -88,25 +88,29 @@ fn activity(scenario: &Scenario) -> ScenarioActivity {
     let mut activity = ScenarioActivity::default();
     for statement in &scenario.statements {
         match &statement.command {
-            Command::Delete(..) => activity.deletes = true,
-            Command::Batch(_, ops, _) => {
-                activity.deletes |= ops.iter().any(|op| op.verb == OpKind::Delete);
+            Command::Delete { .. } => activity.deletes = true,
+            Command::Batch { ops, .. } => {
+                activity.deletes |= ops.iter().any(|op| op.kind == OpKind::Delete);
             }
-            Command::Traffic(it) => {
+            Command::Traffic(traffic) => {
                 // The mix is in parts per million, and its remainder is deletes.
-                activity.deletes |=
-                    it.gets + it.puts + it.appends + it.swaps + it.scans < 1_000_000;
+                activity.deletes |= traffic.gets
+                    + traffic.puts
+                    + traffic.appends
+                    + traffic.compare_and_swaps
+                    + traffic.scans
+                    < 1_000_000;
             }
-            Command::Join(..)
+            Command::Join { .. }
             | Command::AddLearner(_)
             | Command::Leave(_)
-            | Command::Weight(..)
-            | Command::Split(..)
-            | Command::Merge(..)
-            | Command::Move(..) => activity.moves = true,
+            | Command::Weight { .. }
+            | Command::Split { .. }
+            | Command::Merge { .. }
+            | Command::Move { .. } => activity.moves = true,
             Command::Nemesis(spec) => {
-                let moving = |fault: &&str| matches!(*fault, "join" | "leave" | MIX);
-                activity.moves |= spec.faults.iter().any(moving);
+                let moves_data = |fault: &&str| matches!(*fault, "join" | "leave" | MIX);
+                activity.moves |= spec.faults.iter().any(moves_data);
             }
             _ => {}
         }
@@ -116,8 +120,8 @@ fn activity(scenario: &Scenario) -> ScenarioActivity {
 
 /// Whether a node crashes explicitly, or through a nemesis under some seed.
 fn may_crash(scenario: &Scenario) -> bool {
-    let nemeses = scenario.statements.iter().filter_map(|it| match &it.command {
-        Command::Nemesis(spec) => Some((it.line, spec)),
+    let nemeses = scenario.statements.iter().filter_map(|statement| match &statement.command {
+        Command::Nemesis(spec) => Some((statement.line, spec)),
         _ => None,
     });
     let nemeses: Vec<(u32, &NemesisSpec)> = nemeses.collect();
@@ -127,7 +131,7 @@ fn may_crash(scenario: &Scenario) -> bool {
         _ if nemeses.iter().any(|(line, _)| *line == statement.line) => false,
         Command::Crash(_) | Command::Restart(_) | Command::Wipe(_) => true,
         Command::Disk(_, change) => {
-            change.failure_rate.is_some_and(|share| share > 0) || change.size.flatten().is_some()
+            change.failure_rate.is_some_and(|rate| rate > 0) || change.size.flatten().is_some()
         }
         _ => false,
     };

@@ -17,14 +17,13 @@ pub(in crate::scenario) fn check_faults(
     if scenario.cluster_names().next().is_none() {
         return;
     }
-    let targets = NemesisTargets::of(scenario);
+    let targets = NemesisTargets::from_scenario(scenario);
     for statement in &scenario.statements {
         let Command::Nemesis(spec) = &statement.command else { continue };
         let line = statement.line;
         if targets.nodes.is_empty() {
             let (start, end) = statement.span;
-            let message =
-                "nemesis has no effect: there are no nodes to target";
+            let message = "nemesis has no effect: there are no nodes to target";
             let message = message.into();
             report(
                 diagnostics,
@@ -50,10 +49,10 @@ impl NemesisTargets {
         let is_single_node = self.nodes.len() == 1;
         let includes = |fault: &str| spec.faults.contains(&fault);
         match fault {
-            "skew" | "jump" if !self.uses_wall_clock => {
-                Some("no node depends on its wall clock; timeouts and leases use the monotonic \
-                 clock")
-            }
+            "skew" | "jump" if !self.uses_wall_clock => Some(
+                "no node depends on its wall clock; timeouts and leases use the monotonic \
+                 clock",
+            ),
             "wipe" | "corrupt" | "lie" if self.tolerated_disk_losses == 0 => {
                 Some("the cluster tolerates no disk loss, so the fault is never injected")
             }

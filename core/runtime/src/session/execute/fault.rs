@@ -27,19 +27,23 @@ pub(super) fn inject(
         Command::Wipe(_) => run.world.wipe(node, out),
         Command::Corrupt(_) => run.world.corrupt(node, out),
         Command::Tear(_) => run.world.enable_torn_writes(node, out),
-        Command::Skew(_, by) => run.world.skew(node, *by, out),
-        Command::Drift(_, drift) => run.world.drift(node, *drift, out),
+        Command::Skew { offset_micros: offset, .. } => run.world.skew(node, *offset, out),
+        Command::Drift { drift_ppm: drift, .. } => run.world.drift(node, *drift, out),
         Command::Disk(_, change) => {
             let mut profile = run.world.disk(node);
             apply_disk_change(&mut profile, change);
             run.world.set_disk(node, profile, out);
         }
-        Command::Node(_, change) => run.world.set_work(node, *change, out),
+        Command::Node(_, change) => run.world.set_costs(node, *change, out),
         _ => {}
     });
     match command {
-        Command::Skew(_, by) => run.record_clock_override(names, *by, None),
-        Command::Drift(_, drift) => run.record_clock_override(names, 0, Some(*drift)),
+        Command::Skew { offset_micros: offset, .. } => {
+            run.record_clock_override(names, *offset, None)
+        }
+        Command::Drift { drift_ppm: drift, .. } => {
+            run.record_clock_override(names, 0, Some(*drift))
+        }
         _ => {}
     }
 }

@@ -2,8 +2,8 @@
 
 use crate::client::{self, OpKind, Outcome, ScanRows};
 use crate::lab::{Process, ScriptEvent, TraceEvent};
-use crate::session::fact::Role;
 use crate::session::run::Run;
+use crate::session::view_model::Role;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
@@ -21,7 +21,7 @@ struct HistoryBuilder {
     pending: BTreeMap<(NodeId, u32), (u32, u32)>,
     /// Client and causing event of the last invocation. Invocations from the same step form one
     /// batch.
-    step: Option<(NodeId, u32)>,
+    last_step: Option<(NodeId, u32)>,
     /// Initial value and load event of each key not yet accessed.
     loaded: BTreeMap<Symbol, (Symbol, u32)>,
     clients: BTreeMap<NodeId, u32>,
@@ -38,18 +38,22 @@ struct HistoryBuilder {
 pub(super) struct HistoryExtractor {
     builders: Vec<HistoryBuilder>,
     /// Whether the trace contains a scan. `None` during the first pass, which determines only this.
-    scans: Option<bool>,
+    has_scans: Option<bool>,
     /// Sequence number of the next event to read.
     next: u32,
 }
 
 fn is_scan(event: &Event<Process>) -> bool {
-    matches!(&event.kind, SimEventKind::Traced(TraceEvent::Client(client::ClientEvent::Invoked(it))) if matches!(it.verb, OpKind::Scan(_)))
+    matches!(&event.kind, SimEventKind::Traced(TraceEvent::Client(client::ClientEvent::Invoked(invocation))) if matches!(invocation.kind, OpKind::Scan(_)))
 }
 
 impl HistoryExtractor {
     pub(super) fn new(clusters: usize) -> Self {
-        Self { builders: alloc::vec![HistoryBuilder::default(); clusters], scans: None, next: 0 }
+        Self {
+            builders: alloc::vec![HistoryBuilder::default(); clusters],
+            has_scans: None,
+            next: 0,
+        }
     }
 
     /// Reads up to `max_events` events. Returns true at the end of the trace.
@@ -57,19 +61,19 @@ impl HistoryExtractor {
         let mut events = trace.since(self.next).take(max_events as usize);
         self.next = self.next.saturating_add(max_events);
         let at_end = self.next >= trace.len();
-        let Some(scans) = self.scans else {
+        let Some(has_scans) = self.has_scans else {
             let found = events.any(is_scan);
             if found || at_end {
-                (self.scans, self.next) = (Some(found), 0);
+                (self.has_scans, self.next) = (Some(found), 0);
             }
             return at_end && self.read(trace, run, max_events);
         };
-        events.for_each(|event| self.record_event(event, run, scans));
+        events.for_each(|event| self.record_event(event, run, has_scans));
         at_end
     }
 
     pub(super) fn has_scans(&self) -> bool {
-        self.scans == Some(true)
+        self.has_scans == Some(true)
     }
 
     /// Removes the last cluster's history, as `(cluster index, history, excluded historical
@@ -80,29 +84,29 @@ impl HistoryExtractor {
         Some((self.builders.len(), builder.finish(), historical_reads))
     }
 
-    fn record_event(&mut self, event: &Event<Process>, run: &Run, scans: bool) {
-        let SimEventKind::Traced(note) = &event.kind else { return };
-        let Some(actor) = run.nodes.get(event.node) else { return };
-        let Some(builder) = self.builders.get_mut(actor.cluster) else { return };
-        if let TraceEvent::Script(ScriptEvent::Loaded(batch)) = note {
+    fn record_event(&mut self, event: &Event<Process>, run: &Run, has_scans: bool) {
+        let SimEventKind::Traced(traced) = &event.kind else { return };
+        let Some(entry) = run.nodes.get(event.node) else { return };
+        let Some(builder) = self.builders.get_mut(entry.cluster) else { return };
+        if let TraceEvent::Script(ScriptEvent::Loaded(batch)) = traced {
             for item in &batch.items {
                 let key = builder.history.symbols.intern(item.key.text());
                 let value = builder.intern_value(&item.value);
                 builder.loaded.entry(key).or_insert((value, event.seq));
-                if scans {
+                if has_scans {
                     builder.keys.put(item.clone());
                 }
             }
         }
-        let TraceEvent::Client(note) = note else { return };
-        match note {
+        let TraceEvent::Client(traced) = traced else { return };
+        match traced {
             // Historical reads are checked by the `stable-snapshots` invariant.
             client::ClientEvent::Invoked(invocation) if invocation.is_historical => {
                 builder.historical_reads += 1;
             }
-            client::ClientEvent::Invoked(invocation) if actor.role == Role::Client => {
-                let client::Invocation { op, verb, key, value, expected, .. } = &**invocation;
-                if scans && !verb.is_read() {
+            client::ClientEvent::Invoked(invocation) if entry.role == Role::Client => {
+                let client::Invocation { op, kind, key, value, expected, .. } = &**invocation;
+                if has_scans && !kind.is_read() {
                     builder.mark_written(key);
                 }
                 let key = builder.history.symbols.intern(key.text());
@@ -111,7 +115,7 @@ impl HistoryExtractor {
                 };
                 let (written, expected) = (intern(value.as_ref()), intern(expected.as_ref()));
                 let input =
-                    match verb {
+                    match kind {
                         OpKind::Get => Input::Get,
                         OpKind::Scan(count) => {
                             builder.pending_scans.insert((event.node, *op), (*count, event.seq));
@@ -119,7 +123,7 @@ impl HistoryExtractor {
                         }
                         OpKind::Put => Input::Put(written),
                         OpKind::Delete => Input::Delete,
-                        OpKind::Cas => Input::Cas(expected, written),
+                        OpKind::Cas => Input::Cas { expected, new: written },
                         // An appended value is always a string, even `null`.
                         OpKind::Append => Input::Append(value.as_ref().map_or(ABSENT, |value| {
                             builder.history.symbols.intern(&value.format())
@@ -128,14 +132,14 @@ impl HistoryExtractor {
                 builder.record_invocation(
                     (event.node, event.cause),
                     *op,
-                    &actor.name,
+                    &entry.name,
                     key,
                     input,
                     event.seq,
                 );
             }
             client::ClientEvent::Completed { op, outcome: Outcome::Rows(rows) } => {
-                builder.record_scan((event.node, *op), &actor.name, rows, event.seq);
+                builder.record_scan((event.node, *op), &entry.name, rows, event.seq);
             }
             client::ClientEvent::Completed { op, outcome } => {
                 builder.record_response(event.node, *op, outcome, event.seq);
@@ -172,9 +176,10 @@ impl HistoryBuilder {
         input: Input,
         seq: u32,
     ) {
-        let previous = (self.step == Some(step)).then(|| self.history.operations.pop()).flatten();
+        let previous =
+            (self.last_step == Some(step)).then(|| self.history.operations.pop()).flatten();
         self.record_initial_write(key);
-        let at = self.history.operations.len() as u32;
+        let op_index = self.history.operations.len() as u32;
         let batch_index = match previous {
             Some(operation) => self.extend_batch(step.0, op, operation, (key, input)),
             None => {
@@ -183,17 +188,17 @@ impl HistoryBuilder {
                 0
             }
         };
-        self.step = Some(step);
-        self.pending.insert((step.0, op), (at, batch_index));
+        self.last_step = Some(step);
+        self.pending.insert((step.0, op), (op_index, batch_index));
     }
 
     /// On first access to a preloaded key, records its value as a write that completed at load
     /// time.
     fn record_initial_write(&mut self, key: Symbol) {
-        if let Some((value, loaded)) = self.loaded.remove(&key) {
+        if let Some((value, load_seq)) = self.loaded.remove(&key) {
             let client = self.client(NodeId::WORLD, LOADER);
-            self.push(client, key, Input::Put(value), loaded);
-            self.complete_last(Output::Done, loaded);
+            self.push(client, key, Input::Put(value), load_seq);
+            self.complete_last(Output::Done, load_seq);
         }
     }
 
@@ -205,7 +210,7 @@ impl HistoryBuilder {
     /// Records a scan as one read per covered key, present or not. Unwritten keys found with their
     /// initial value fit any linearization and are omitted, except for the start key.
     fn record_scan(&mut self, scan_id: (NodeId, u32), name: &str, rows: &ScanRows, seq: u32) {
-        let Some((limit, called)) = self.pending_scans.remove(&scan_id) else { return };
+        let Some((limit, invoked_seq)) = self.pending_scans.remove(&scan_id) else { return };
         for item in &rows.items {
             if self.keys.get(&item.key).is_none() {
                 self.mark_written(&item.key);
@@ -213,8 +218,9 @@ impl HistoryBuilder {
         }
         let covered =
             self.keys.by_text(rows.from.text()).take_while(|it| rows.covers(limit, &it.key));
-        let relevant = covered.filter(|it| {
-            it.key != rows.from && rows.get(&it.key).is_none_or(|found| found.value != it.value)
+        let relevant = covered.filter(|item| {
+            item.key != rows.from
+                && rows.get(&item.key).is_none_or(|found| found.value != item.value)
         });
         let mut keys: Vec<Key> = relevant.map(|it| it.key.clone()).collect();
         keys.push(rows.from.clone());
@@ -223,7 +229,7 @@ impl HistoryBuilder {
             let key = self.history.symbols.intern(key.text());
             self.record_initial_write(key);
             let client = self.client(scan_id.0, name);
-            self.push(client, key, Input::Get, called);
+            self.push(client, key, Input::Get, invoked_seq);
             self.complete_last(Output::Found(found), seq);
         }
     }
@@ -239,19 +245,19 @@ impl HistoryBuilder {
         let output = Output::Unknown;
         let accesses = &mut self.history.accesses;
         let (first, count) = match operation.input {
-            Input::Batch(first, count) => (first, count),
+            Input::Batch { offset: first, len: count } => (first, count),
             single => {
                 accesses.push(Access { key: operation.key, input: single, output });
                 (accesses.len() as u32 - 1, 1)
             }
         };
         accesses.push(Access { key, input, output });
-        operation.input = Input::Batch(first, count + 1);
+        operation.input = Input::Batch { offset: first, len: count + 1 };
         // An initial write may have been inserted ahead of the batch, shifting its index.
-        let at = self.history.operations.len() as u32;
-        for before in op.saturating_sub(count)..op {
-            if let Some(pending) = self.pending.get_mut(&(node, before)) {
-                pending.0 = at;
+        let op_index = self.history.operations.len() as u32;
+        for earlier_op in op.saturating_sub(count)..op {
+            if let Some(pending) = self.pending.get_mut(&(node, earlier_op)) {
+                pending.0 = op_index;
             }
         }
         self.history.operations.push(operation);
@@ -281,10 +287,10 @@ impl HistoryBuilder {
     }
 
     fn record_response(&mut self, node: NodeId, op: u32, outcome: &Outcome, seq: u32) {
-        let Some((at, batch_index)) = self.pending.remove(&(node, op)) else { return };
-        let input = self.history.operations[at as usize].input;
+        let Some((op_index, batch_index)) = self.pending.remove(&(node, op)) else { return };
+        let input = self.history.operations[op_index as usize].input;
         let (request, access) = match input {
-            Input::Batch(first, _) => {
+            Input::Batch { offset: first, .. } => {
                 let access = (first + batch_index) as usize;
                 (self.history.accesses[access].input, Some(access))
             }
@@ -292,13 +298,13 @@ impl HistoryBuilder {
         };
         let output = self.output(request, outcome);
         let output = match (input, access) {
-            (Input::Batch(first, count), Some(access)) => {
+            (Input::Batch { offset: first, len: count }, Some(access)) => {
                 self.history.accesses[access].output = output;
                 batch_output(&self.history.accesses[first as usize..(first + count) as usize])
             }
             _ => output,
         };
-        let operation = &mut self.history.operations[at as usize];
+        let operation = &mut self.history.operations[op_index as usize];
         operation.output = output;
         operation.return_ref = seq;
         if output != Output::Unknown {
@@ -318,7 +324,7 @@ impl HistoryBuilder {
         // A response of the wrong type leaves the outcome unknown.
         let is_compatible = match (request, output) {
             (Input::Get, Output::Done) => false,
-            (Input::Get | Input::Cas(..), _) => true,
+            (Input::Get | Input::Cas { .. }, _) => true,
             (_, output) => !matches!(output, Output::Found(_)),
         };
         if is_compatible { output } else { Output::Unknown }

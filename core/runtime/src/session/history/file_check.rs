@@ -1,6 +1,6 @@
 //! Checks an uploaded history file incrementally, so that the UI can show progress.
 
-use super::fact::{self, OperationHistoryView};
+use super::view_model::{self, OperationHistoryView};
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -16,32 +16,34 @@ pub struct HistoryFileCheck {
     isolation: Option<IsolationReport>,
 }
 
-const BUDGET: Budget = Budget { work: 2_000_000_000, memory: 24 << 20 };
+const BUDGET: Budget = Budget { work: 2_000_000_000, max_memory_words: 24 << 20 };
 
 pub fn format_names() -> impl Iterator<Item = &'static str> {
-    Format::ALL.into_iter().map(|(word, _)| word)
+    Format::ALL.into_iter().map(|(name, _)| name)
 }
 
 /// Uses the list-append model if any transaction appends, and the register model otherwise.
 fn check_transactions(bytes: &[u8]) -> Result<IsolationReport, (u32, String)> {
-    let lists = bytes.windows(7).any(|word| matches!(word, b"\"append" | b":append"));
-    let history = reader::transactions(bytes, lists).map_err(|it| (it.line, it.message))?;
+    let has_appends = bytes.windows(7).any(|window| matches!(window, b"\"append" | b":append"));
+    let history = reader::transactions(bytes, has_appends).map_err(|it| (it.line, it.message))?;
     Ok(isolation::check(&history))
 }
 
 /// Returns `(verdict, holds, reason)`.
-fn summarize(found: &IsolationReport) -> (String, Option<bool>, String) {
-    let (verdict, holds, reason) = match found.anomalies.is_empty() {
-        true if found.exhausted => ("unknown", None, "The cycle search exhausted its budget."),
-        true if found.committed == 0 => ("unknown", None, "No transaction was committed."),
+fn summarize(report: &IsolationReport) -> (String, Option<bool>, String) {
+    let (verdict, holds, reason) = match report.anomalies.is_empty() {
+        true if report.hit_work_limit => {
+            ("unknown", None, "The cycle search exhausted its budget.")
+        }
+        true if report.committed == 0 => ("unknown", None, "No transaction was committed."),
         true => ("strict-serializable", Some(true), "No isolation anomaly was found."),
         false => {
-            let each =
-                found.anomalies.iter().map(|it| format!("{}: {}. ", it.name, it.description));
+            let descriptions =
+                report.anomalies.iter().map(|it| format!("{}: {}. ", it.name, it.description));
             return (
-                format!("not {}", found.violated_levels().0.join(", not ")),
+                format!("not {}", report.violated_levels().0.join(", not ")),
                 Some(false),
-                each.collect(),
+                descriptions.collect(),
             );
         }
     };
@@ -51,9 +53,9 @@ fn summarize(found: &IsolationReport) -> (String, Option<bool>, String) {
 impl HistoryFileCheck {
     /// Parses a history, detecting the format if `format_name` is not a known one. Errors are
     /// `(line, message)`.
-    pub fn open(kind: &str, bytes: &[u8]) -> Result<Self, (u32, String)> {
+    pub fn open(format_name: &str, bytes: &[u8]) -> Result<Self, (u32, String)> {
         let head = String::from_utf8_lossy(&bytes[..bytes.len().min(4_000)]);
-        let named = Format::ALL.into_iter().find(|(word, _)| *word == kind);
+        let named = Format::ALL.into_iter().find(|(name, _)| *name == format_name);
         let format = named.map(|(_, format)| format).or_else(|| Format::detect(&head));
         let Some(format) = format else {
             let names: alloc::vec::Vec<&str> = format_names().collect();
@@ -97,11 +99,12 @@ impl HistoryFileCheck {
     #[must_use]
     pub fn to_view(&self, key: Option<&str>, counterexample_only: bool) -> OperationHistoryView {
         let history = &**self.checker.history();
-        if let Some(found) = &self.isolation {
-            let (verdict, holds, reason) = summarize(found);
-            let view = fact::history_view(&self.checker, None, false, reason, &|_, moment| {
-                u64::from(moment)
-            });
+        if let Some(report) = &self.isolation {
+            let (verdict, holds, reason) = summarize(report);
+            let view =
+                view_model::history_view(&self.checker, None, false, reason, &|_, logical_time| {
+                    u64::from(logical_time)
+                });
             return OperationHistoryView { verdict, holds, ..view };
         }
         let reason = match (self.checker.verdict(), self.checker.violation()) {
@@ -120,14 +123,20 @@ impl HistoryFileCheck {
                     violation.counterexample.len()
                 )
             }
-            (verdict, None) => match fact::holds(verdict) {
-                Some(true) => String::from(fact::LINEARIZABLE_REASON),
-                _ => String::from("The checker exhausted its budget, so linearizability is unknown."),
+            (verdict, None) => match view_model::holds(verdict) {
+                Some(true) => String::from(view_model::LINEARIZABLE_REASON),
+                _ => {
+                    String::from("The checker exhausted its budget, so linearizability is unknown.")
+                }
             },
         };
-        fact::history_view(&self.checker, key, counterexample_only, reason, &|_, moment| {
-            u64::from(moment)
-        })
+        view_model::history_view(
+            &self.checker,
+            key,
+            counterexample_only,
+            reason,
+            &|_, logical_time| u64::from(logical_time),
+        )
     }
 }
 
@@ -142,21 +151,24 @@ INFO  jepsen.util - 3 :ok :read 2\nINFO  jepsen.util - 2 :ok :read 1\n";
 
     #[test]
     fn reports_minimal_counterexample() {
-        let mut trial = HistoryFileCheck::open("", STALE.as_bytes()).expect("valid Jepsen log");
-        while !trial.advance(5) {}
-        assert_eq!(trial.progress().1, 4);
-        let all = trial.to_view(None, false);
+        let mut check = HistoryFileCheck::open("", STALE.as_bytes()).expect("valid Jepsen log");
+        while !check.advance(5) {}
+        assert_eq!(check.progress().1, 4);
+        let full_view = check.to_view(None, false);
         assert_eq!(
-            (all.verdict.as_str(), all.bars.len(), all.counterexample_len),
+            (full_view.verdict.as_str(), full_view.bars.len(), full_view.counterexample_len),
             ("not linearizable", 4, 3)
         );
-        assert!(all.reason.starts_with("Line 8: get 1 of client 2"), "{}", all.reason);
+        assert!(full_view.reason.starts_with("Line 8: get 1 of client 2"), "{}", full_view.reason);
         let numbers: alloc::vec::Vec<_> =
-            all.bars.iter().map(|bar| bar.linearization_index).collect();
+            full_view.bars.iter().map(|bar| bar.linearization_index).collect();
         assert_eq!(numbers, [Some(1), Some(2), None, Some(3)]);
-        assert_eq!((all.bars[1].state.as_str(), all.bars[2].culprit), ("2", true));
-        let few = trial.to_view(None, true);
-        assert!(few.bars.iter().all(|bar| bar.in_counterexample) && few.bars.len() == 3);
+        assert_eq!((full_view.bars[1].state.as_str(), full_view.bars[2].culprit), ("2", true));
+        let counterexample = check.to_view(None, true);
+        assert!(
+            counterexample.bars.iter().all(|bar| bar.in_counterexample)
+                && counterexample.bars.len() == 3
+        );
     }
 
     #[test]
@@ -166,9 +178,9 @@ INFO  jepsen.util - 3 :ok :read 2\nINFO  jepsen.util - 2 :ok :read 1\n";
             HistoryFileCheck::open("", b"apples").map(|_| ()).map_err(|(line, _)| line),
             Err(1)
         );
-        let torn = STALE.replace("3 :ok :read 2", "3 :o");
+        let truncated = STALE.replace("3 :ok :read 2", "3 :o");
         assert_eq!(
-            HistoryFileCheck::open("", torn.as_bytes()).map(|_| ()).map_err(|(line, _)| line),
+            HistoryFileCheck::open("", truncated.as_bytes()).map(|_| ()).map_err(|(line, _)| line),
             Err(7)
         );
     }
@@ -179,16 +191,18 @@ INFO  jepsen.util - 3 :ok :read 2\nINFO  jepsen.util - 2 :ok :read 1\n";
 {"process": 1, "type": "invoke", "value": [["r", 1, null]]},
 {"process": 0, "type": "ok", "value": [["append", 1, 1]]},
 {"process": 1, "type": "ok", "value": [["r", 1, [1]]]}]"#;
-        let mut trial = HistoryFileCheck::open("", text.as_bytes()).expect("valid transaction history");
-        assert!(trial.advance(1));
-        let view = trial.to_view(None, true);
+        let mut check =
+            HistoryFileCheck::open("", text.as_bytes()).expect("valid transaction history");
+        assert!(check.advance(1));
+        let view = check.to_view(None, true);
         assert_eq!((view.verdict.as_str(), view.bars.len()), ("strict-serializable", 2));
         assert!(view.bars.iter().all(|bar| bar.linearization_index.is_none() && bar.to.is_some()));
         assert!(view.bars[1].label.contains("[1]"), "{:?}", view.bars[1]);
         // Aborting the writer turns the same read into G1a.
         let text = text.replacen("\"ok\"", "\"fail\"", 1);
-        let view =
-            HistoryFileCheck::open("", text.as_bytes()).expect("valid transaction history").to_view(None, true);
+        let view = HistoryFileCheck::open("", text.as_bytes())
+            .expect("valid transaction history")
+            .to_view(None, true);
         assert_eq!((&*view.verdict, view.holds), ("not read-committed", Some(false)));
         assert!(view.reason.starts_with("G1a: "), "{}", view.reason);
     }

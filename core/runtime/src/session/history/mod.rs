@@ -5,29 +5,29 @@
 //! pass.
 
 mod extract;
-pub mod fact;
 pub mod file_check;
+pub mod view_model;
 mod violation;
 
 use super::expectations::undecided_reason;
-use super::fact::{Verdict, VerdictBasis};
 use super::run::Run;
+use super::view_model::{Verdict, VerdictBasis};
 use crate::lab::Process;
 use crate::scenario::{Assertion, Expectation, Scenario};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
-use fact::OperationHistoryView;
 use shardlab_check::{
     Budget, History, Input, LinearizabilityChecker, ModelKind, OPEN, Operation, Violation,
 };
 use shardlab_sim::Trace;
+use view_model::OperationHistoryView;
 
 /// Keyword of the invariant checked here.
 pub const LINEARIZABLE: &str = "linearizable";
 
 /// Checker budget per history: about half a second in a browser.
-pub const BUDGET: Budget = Budget { work: 60_000_000, memory: 16 << 20 };
+pub const BUDGET: Budget = Budget { work: 60_000_000, max_memory_words: 16 << 20 };
 
 #[derive(Clone, Debug)]
 pub struct CheckedHistory {
@@ -85,11 +85,11 @@ impl HistoryChecker {
                 return None;
             }
         }
-        for one in &mut self.checked {
-            while !one.checker.is_done() {
-                let before = one.checker.spent().0;
-                one.checker.advance(work.max(1));
-                work = work.saturating_sub(one.checker.spent().0 - before);
+        for history in &mut self.checked {
+            while !history.checker.is_done() {
+                let before = history.checker.search_cost().0;
+                history.checker.advance(work.max(1));
+                work = work.saturating_sub(history.checker.search_cost().0 - before);
                 if work == 0 {
                     return None;
                 }
@@ -118,7 +118,7 @@ impl CheckedHistory {
     }
 
     fn holds(&self) -> Option<bool> {
-        let holds = fact::holds(self.checker.verdict());
+        let holds = view_model::holds(self.checker.verdict());
         holds.map(|holds| holds && self.is_tested())
     }
 
@@ -130,7 +130,7 @@ impl CheckedHistory {
         trace: &Trace<Process>,
     ) -> OperationHistoryView {
         let time = |event: u32, _| trace.get(event).map_or(0, |event| event.at.0);
-        fact::history_view(&self.checker, key, counterexample_only, self.reason(trace), &time)
+        view_model::history_view(&self.checker, key, counterexample_only, self.reason(trace), &time)
     }
 
     fn reason(&self, trace: &Trace<Process>) -> String {
@@ -139,7 +139,9 @@ impl CheckedHistory {
             return reason;
         }
         let reads = shardlab_base::number::pluralize(self.historical_reads, "read");
-        format!("{reason} This excludes {reads} at past timestamps, which `stable-snapshots` checks.")
+        format!(
+            "{reason} This excludes {reads} at past timestamps, which `stable-snapshots` checks."
+        )
     }
 
     fn base_reason(&self, trace: &Trace<Process>) -> String {
@@ -147,9 +149,9 @@ impl CheckedHistory {
             (_, Some(violation)) => violation::describe_violation(self.history(), violation, trace),
             (Some(true), None) if self.has_scans => format!(
                 "{} Scans are checked as independent single-key reads, not as snapshots.",
-                fact::LINEARIZABLE_REASON
+                view_model::LINEARIZABLE_REASON
             ),
-            (Some(true), None) => String::from(fact::LINEARIZABLE_REASON),
+            (Some(true), None) => String::from(view_model::LINEARIZABLE_REASON),
             (Some(false), None) if self.history().operations.is_empty() => {
                 String::from("No client issued an operation, so there is no history to check.")
             }
@@ -157,7 +159,7 @@ impl CheckedHistory {
                 String::from("No client received a response, so there is no history to check.")
             }
             (None, None) => {
-                let (work, _) = self.checker.spent();
+                let (work, _) = self.checker.search_cost();
                 format!("The checker exhausted its budget after {work} steps without a result.")
             }
         }
@@ -169,7 +171,7 @@ impl CheckedHistory {
         let client_ops =
             self.history().operations.iter().filter(|it| it.return_time != it.call_time + 1);
         let keys = client_ops.map(|operation| match operation.input {
-            Input::Batch(_, keys) => u64::from(keys),
+            Input::Batch { len: keys, .. } => u64::from(keys),
             _ => 1,
         });
         keys.sum()
@@ -212,7 +214,8 @@ pub fn verdict(
         ..Verdict::default()
     };
     let Some(checked) = checked else { return verdict };
-    let cluster_name = |at: usize| scenario.clusters.get(at).map(|cluster| cluster.name.as_str());
+    let cluster_name =
+        |index: usize| scenario.clusters.get(index).map(|cluster| cluster.name.as_str());
     let candidates: Vec<&CheckedHistory> = checked
         .iter()
         .filter(|checked| {
@@ -236,7 +239,8 @@ pub fn verdict(
         }
         verdict.holds = Some(false);
         verdict.measured = String::from("no operations");
-        verdict.reason = String::from("No client issued an operation, so there is no history to check.");
+        verdict.reason =
+            String::from("No client issued an operation, so there is no history to check.");
         return verdict;
     };
     verdict.measured = reported.summary();
@@ -248,7 +252,7 @@ pub fn verdict(
     verdict.basis = match reported.holds() {
         _ if !reported.is_tested() => VerdictBasis::Vacuous,
         Some(_) => VerdictBasis::Measured,
-        None => VerdictBasis::Budget,
+        None => VerdictBasis::BudgetExhausted,
     };
     if let Some(truncated) = run.truncated.filter(|_| reported.checker.violation().is_none()) {
         // A linearizable prefix says nothing about the rest of the run.
@@ -266,11 +270,11 @@ pub fn verdict(
 
 /// The counterexample's events: the offending response first, then the rest in trace order.
 fn evidence(history: &History, violation: &Violation) -> Vec<u32> {
-    let operation = |at: u32| &history.operations[at as usize];
+    let operation = |index: u32| &history.operations[index as usize];
     let culprit = operation(violation.culprit);
     let mut others: Vec<u32> = Vec::new();
-    for at in &violation.counterexample {
-        let operation = operation(*at);
+    for index in &violation.counterexample {
+        let operation = operation(*index);
         others.extend([operation.call_ref, operation.return_ref]);
     }
     others.sort();

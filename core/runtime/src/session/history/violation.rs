@@ -19,7 +19,7 @@ pub(super) fn describe_violation(
         return describe_multi_key(history, violation, trace);
     }
     let key = history.symbols.display(culprit.key);
-    let client_name = |at: u32| history.client_name(at).to_string();
+    let client_name = |index: u32| history.client_name(index).to_string();
     let time_of = |seq: u32| trace.get(seq).map_or(Time::ZERO, |event| event.at);
     let observation = match (culprit.input, culprit.output) {
         (Input::Get, Output::Found(found)) => format!(
@@ -38,18 +38,18 @@ pub(super) fn describe_violation(
     };
     let observed = match (culprit.input, culprit.output) {
         (Input::Get, Output::Found(found)) => Some(found),
-        (Input::Cas(from, _), Output::Done) => Some(from),
+        (Input::Cas { expected: from, .. }, Output::Done) => Some(from),
         _ => None,
     };
-    let written_value = |at: &u32| match history.operations[*at as usize].input {
-        Input::Put(value) | Input::Cas(_, value) => Some(value),
+    let written_value = |index: &u32| match history.operations[*index as usize].input {
+        Input::Put(value) | Input::Cas { new: value, .. } => Some(value),
         Input::Delete => Some(shardlab_check::ABSENT),
-        Input::Batch(..) => {
+        Input::Batch { .. } => {
             // A batch's last write to the key wins.
-            let accesses = history.accesses_of(&history.operations[*at as usize]);
+            let accesses = history.accesses_of(&history.operations[*index as usize]);
             let accesses = accesses.filter(|access| access.key == culprit.key);
             let write = |access: Access| match access.input {
-                Input::Put(value) | Input::Cas(_, value) => Some(value),
+                Input::Put(value) | Input::Cas { new: value, .. } => Some(value),
                 Input::Delete => Some(shardlab_check::ABSENT),
                 _ => None,
             };
@@ -59,21 +59,23 @@ pub(super) fn describe_violation(
     };
     if observed.is_some_and(|observed| observed != shardlab_check::ABSENT)
         && violation.counterexample.len() == 1
-        && !violation.counterexample.iter().any(|at| written_value(at) == observed)
+        && !violation.counterexample.iter().any(|index| written_value(index) == observed)
     {
         return format!("{observation}, but that value was never written.");
     }
     // Find the last operation that completed before the culprit began and implies a different
     // value.
-    let before = violation.counterexample.iter().filter(|at| {
-        let operation = &history.operations[**at as usize];
+    let before = violation.counterexample.iter().filter(|index| {
+        let operation = &history.operations[**index as usize];
         let found = match operation.output {
             Output::Found(found) => Some(found),
-            _ => written_value(at),
+            _ => written_value(index),
         };
-        **at != violation.culprit && operation.return_time < culprit.call_time && found != observed
+        **index != violation.culprit
+            && operation.return_time < culprit.call_time
+            && found != observed
     });
-    let last = before.max_by_key(|at| history.operations[**at as usize].return_time);
+    let last = before.max_by_key(|index| history.operations[**index as usize].return_time);
     let Some(last) = last else {
         let count = violation.counterexample.len();
         return format!("{observation}, and these {count} operations have no valid linearization.");
@@ -108,31 +110,33 @@ pub(super) fn describe_violation(
 
 /// Describes a violation across keys, naming the batch that was observed partially applied.
 fn describe_multi_key(history: &History, violation: &Violation, trace: &Trace<Process>) -> String {
-    let operation = |at: u32| &history.operations[at as usize];
+    let operation = |index: u32| &history.operations[index as usize];
     let time_of =
-        |at: u32| trace.get(operation(at).return_ref).map_or(Time::ZERO, |event| event.at);
-    let describe = |at: u32| {
-        format!("{}'s {}", history.client_name(at), history.format_operation_with_keys(at))
+        |index: u32| trace.get(operation(index).return_ref).map_or(Time::ZERO, |event| event.at);
+    let describe = |index: u32| {
+        format!("{}'s {}", history.client_name(index), history.format_operation_with_keys(index))
     };
     let culprit = violation.culprit;
     let observation = format!("{} completed at {}", describe(culprit), time_of(culprit));
-    let others = || violation.counterexample.iter().copied().filter(|at| *at != culprit);
+    let others = || violation.counterexample.iter().copied().filter(|index| *index != culprit);
     // The last operation that completed before the culprit began.
-    let completed = others().filter(|at| operation(*at).return_time < operation(culprit).call_time);
-    let last = completed.max_by_key(|at| operation(*at).return_time);
+    let completed =
+        others().filter(|index| operation(*index).return_time < operation(culprit).call_time);
+    let last = completed.max_by_key(|index| operation(*index).return_time);
     let after = last.map_or_else(String::new, |last| {
         format!(" after {} had completed at {}", describe(last), time_of(last))
     });
     // The last batch is the partially observed one.
-    let is_batch = |at: &u32| operation(*at).is_batch() && violation.keys.len() > 1;
-    let batch = others().rfind(|at| Some(*at) != last && is_batch(at));
+    let is_batch = |index: &u32| operation(*index).is_batch() && violation.keys.len() > 1;
+    let batch = others().rfind(|index| Some(*index) != last && is_batch(index));
     let batch = batch.or(Some(culprit).filter(is_batch));
     let atomicity_note = batch.map_or_else(String::new, |batch| match batch == culprit {
         true => String::from(", and must be atomic"),
         false => format!(", and {} must be atomic", describe(batch)),
     });
     let mut keys: Vec<Symbol> = Vec::new();
-    for access in violation.counterexample.iter().flat_map(|at| history.accesses_of(operation(*at)))
+    for access in
+        violation.counterexample.iter().flat_map(|index| history.accesses_of(operation(*index)))
     {
         if !keys.contains(&access.key) && violation.keys.contains(&access.key) {
             keys.push(access.key);

@@ -1,8 +1,8 @@
 //! The properties that a shrunk scenario must preserve to count as the same failure.
 
 use crate::scenario::Assertion;
-use crate::session::fact::{Verdict, VerdictBasis};
 use crate::session::run::Run;
+use crate::session::view_model::{Verdict, VerdictBasis};
 use crate::session::{Session, expectations};
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -128,7 +128,11 @@ impl FailureSignature {
                 .iter()
                 .all(|conjunct| self.violated_conjuncts.contains(conjunct))
             && other.outage <= self.outage
-            && self.statuses.iter().zip(&other.statuses).all(|(one, other)| one.may_become(*other))
+            && self
+                .statuses
+                .iter()
+                .zip(&other.statuses)
+                .all(|(status, other)| status.may_become(*other))
             && other.diagnostics.iter().all(|diagnostic| self.diagnostics.contains(diagnostic))
     }
 }
@@ -139,12 +143,13 @@ const MAX_CONNECTIVITY_NODES: usize = 64;
 impl OutageSeverity {
     /// Runs the session to its end and returns the worst outage.
     pub(super) fn worst_in_run(session: &mut Session) -> Self {
-        let (mut worst, mut seen) = (Self::Minority, 0);
+        let (mut worst, mut next_seq) = (Self::Minority, 0);
         loop {
             let ended = session.compute_without_checkpoints(1);
             let trace = session.timeline.trace();
-            let new = (seen..).map_while(|seq| trace.get(seq)).inspect(|_| seen += 1);
-            let changed = |kind: &SimEventKind<_>| {
+            let new_events =
+                (next_seq..).map_while(|seq| trace.get(seq)).inspect(|_| next_seq += 1);
+            let can_cause_outage = |kind: &SimEventKind<_>| {
                 matches!(
                     kind,
                     SimEventKind::Fault(
@@ -152,7 +157,7 @@ impl OutageSeverity {
                     )
                 )
             };
-            if new.fold(false, |any, event| any | changed(&event.kind)) {
+            if new_events.fold(false, |any, event| any | can_cause_outage(&event.kind)) {
                 worst = worst.max(Self::current(session.timeline.frontier()));
             }
             if ended {
@@ -176,17 +181,17 @@ impl OutageSeverity {
             let up = nodes.iter().copied().filter(|node| run.world.power(*node) == PowerState::Up);
             let up: Vec<_> = up.collect();
             let reachable = |node| {
-                let both = |other| {
+                let is_connected = |other| {
                     !network.is_partitioned(node, other) && !network.is_partitioned(other, node)
                 };
-                up.iter().filter(|other| **other == node || both(**other)).count()
+                up.iter().filter(|other| **other == node || is_connected(**other)).count()
             };
-            let best = match nodes.len() > MAX_CONNECTIVITY_NODES {
+            let max_reachable = match nodes.len() > MAX_CONNECTIVITY_NODES {
                 true => up.len(),
                 false => up.iter().map(|node| reachable(*node)).max().unwrap_or(0),
             };
-            match best {
-                _ if 2 * best > nodes.len() => Self::Minority,
+            match max_reachable {
+                _ if 2 * max_reachable > nodes.len() => Self::Minority,
                 0 => Self::Total,
                 _ => Self::QuorumLost,
             }

@@ -60,13 +60,13 @@ pub fn recoveries(scenario: &Scenario) -> Vec<(u32, Vec<u32>)> {
     let (timed, others) = (with_effects(&timed), with_effects(&others));
     // Repeated and triggered statements may run before or after any other.
     let injected = |statements: &[(u32, Vec<Effect>)]| -> Vec<(FaultTarget, u32)> {
-        let each = statements.iter().flat_map(|(line, effects)| {
+        let faults = statements.iter().flat_map(|(line, effects)| {
             effects
                 .iter()
                 .filter(|(_, recovers)| !recovers)
                 .map(|(target, _)| (target.clone(), *line))
         });
-        each.collect()
+        faults.collect()
     };
     let untimed_faults = injected(&others);
     let mut active: Vec<(FaultTarget, u32)> = Vec::new();
@@ -127,10 +127,10 @@ fn overlaps(recovery: &FaultTarget, faulted: &FaultTarget) -> bool {
 
 /// Whether two names can denote the same node, such as `n1` and `a.n1`.
 fn may_alias(one: &str, other: &str) -> bool {
-    let within = |short: &str, full: &str| {
+    let is_short_form_of = |short: &str, full: &str| {
         full.strip_suffix(short).is_some_and(|prefix| prefix.is_empty() || prefix.ends_with('.'))
     };
-    within(one, other) || within(other, one)
+    is_short_form_of(one, other) || is_short_form_of(other, one)
 }
 
 /// The faults that a command injects or undoes. `offsets` accumulates clock skew per node.
@@ -140,50 +140,60 @@ fn effects(
     offsets: &mut BTreeMap<String, i64>,
 ) -> Vec<Effect> {
     let nodes = |names: &[String]| -> Vec<String> {
-        let each = names.iter().flat_map(|name| scenario.resolve_nodes(name));
-        each.map(String::from).collect()
+        let resolved = names.iter().flat_map(|name| scenario.resolve_nodes(name));
+        resolved.map(String::from).collect()
     };
-    let each = |kind: FaultKind, names: &[String], recovers: bool| -> Vec<Effect> {
+    let node_effects = |kind: FaultKind, names: &[String], recovers: bool| -> Vec<Effect> {
         nodes(names).into_iter().map(|name| ((kind, Some(name)), recovers)).collect()
     };
     match command {
         Command::Crash(names) | Command::Wipe(names) | Command::Corrupt(names) => {
-            each(FaultKind::Power, names, false)
+            node_effects(FaultKind::Power, names, false)
         }
-        Command::Pause(names) => each(FaultKind::Pause, names, false),
-        Command::Resume(names) => each(FaultKind::Pause, names, true),
+        Command::Pause(names) => node_effects(FaultKind::Pause, names, false),
+        Command::Resume(names) => node_effects(FaultKind::Pause, names, true),
         Command::Restart(names) => {
-            let mut all = each(FaultKind::Power, names, true);
-            all.extend(each(FaultKind::Pause, names, true));
+            let mut all = node_effects(FaultKind::Power, names, true);
+            all.extend(node_effects(FaultKind::Pause, names, true));
             all
         }
         Command::Partition { .. } => Vec::from([((FaultKind::Partition, None), false)]),
         Command::Heal => Vec::from([((FaultKind::Partition, None), true)]),
-        Command::Link { from, to, bidirectional: both, change } => {
+        Command::Link { from, to, bidirectional: is_bidirectional, change } => {
             let side = |names: &[String]| {
                 let mut names = nodes(names);
                 names.sort();
                 names.join(" ")
             };
             let all_links = from.is_empty() && to.is_empty();
-            let of = (!all_links).then(|| format!("{}>{}>{both}", side(from), side(to)));
+            let link_id =
+                (!all_links).then(|| format!("{}>{}>{is_bidirectional}", side(from), side(to)));
             let (default, mut base) = (LinkProfile::default(), LinkProfile::default());
             for command in initial_commands(scenario) {
-                if let Command::Link { from: f, to: t, bidirectional: b, change } = command
-                    && (f.is_empty() && t.is_empty() || (f, t, b) == (from, to, both))
+                if let Command::Link {
+                    from: initial_from,
+                    to: initial_to,
+                    bidirectional: initial_bidirectional,
+                    change,
+                } = command
+                    && (initial_from.is_empty() && initial_to.is_empty()
+                        || (initial_from, initial_to, initial_bidirectional)
+                            == (from, to, is_bidirectional))
                 {
                     change.apply(&mut base);
                 }
             }
-            let numbers = [
+            let settings = [
                 change.latency.map(|it| it == base.latency || it == default.latency),
                 change.bandwidth.map(|it| it == base.bandwidth || it == 0),
-                change.loss.map(|it| it == base.loss || it == 0),
-                change.duplicate.map(|it| it == base.duplicate || it == 0),
-                change.reorder.map(|it| it == base.reorder || it == 0),
-                change.slowdown.map(|it| it == base.slowdown || it == default.slowdown),
+                change.loss_ppm.map(|it| it == base.loss_ppm || it == 0),
+                change.duplicate_ppm.map(|it| it == base.duplicate_ppm || it == 0),
+                change.reorder_ppm.map(|it| it == base.reorder_ppm || it == 0),
+                change
+                    .slowdown_percent
+                    .map(|it| it == base.slowdown_percent || it == default.slowdown_percent),
             ];
-            setting_effects(FaultKind::Link, &[of], &numbers)
+            setting_effects(FaultKind::Link, &[link_id], &settings)
         }
         Command::Disk(names, change) => {
             let (default, mut base) = (DiskProfile::default(), DiskProfile::default());
@@ -195,9 +205,9 @@ fn effects(
                 }
             }
             let settings = [
-                change.write.map(|it| it == base.write || it == default.write),
-                change.sync.map(|it| it == base.sync || it == default.sync),
-                change.depth.map(|it| it == base.depth || it == default.depth),
+                change.write.map(|it| it == base.access_latency || it == default.access_latency),
+                change.sync.map(|it| it == base.sync_latency || it == default.sync_latency),
+                change.depth.map(|it| it == base.sync_depth || it == default.sync_depth),
                 change.group_commit.map(|it| it == base.group_commit || it == default.group_commit),
                 change.bandwidth.map(|it| it == base.bandwidth || it == 0),
                 change.durability_lag.map(|it| it == base.durability_lag || it.is_none()),
@@ -216,74 +226,82 @@ fn effects(
         }
         Command::Node(names, change) => {
             let mut base = NodeCostChange {
-                message: Some(Duration::ZERO),
-                entry: Some(Duration::ZERO),
+                per_message: Some(Duration::ZERO),
+                per_entry: Some(Duration::ZERO),
                 nic_rate: Some(0),
-                slowdown: Some(100),
+                slowdown_percent: Some(100),
             };
             for command in initial_commands(scenario) {
                 if let Command::Node(others, specified) = command
                     && (others.is_empty() || others == names)
                 {
-                    base.message = specified.message.or(base.message);
-                    base.entry = specified.entry.or(base.entry);
+                    base.per_message = specified.per_message.or(base.per_message);
+                    base.per_entry = specified.per_entry.or(base.per_entry);
                     base.nic_rate = specified.nic_rate.or(base.nic_rate);
-                    base.slowdown = specified.slowdown.or(base.slowdown);
+                    base.slowdown_percent = specified.slowdown_percent.or(base.slowdown_percent);
                 }
             }
             let costs = [
-                change.message.map(|it| base.message == Some(it) || it == Duration::ZERO),
-                change.entry.map(|it| base.entry == Some(it) || it == Duration::ZERO),
+                change.per_message.map(|it| base.per_message == Some(it) || it == Duration::ZERO),
+                change.per_entry.map(|it| base.per_entry == Some(it) || it == Duration::ZERO),
                 change.nic_rate.map(|it| base.nic_rate == Some(it) || it == 0),
-                change.slowdown.map(|it| base.slowdown == Some(it) || it == 100),
+                change.slowdown_percent.map(|it| base.slowdown_percent == Some(it) || it == 100),
             ];
             setting_effects(FaultKind::NodeCost, &targets_or_all(nodes(names)), &costs)
         }
-        Command::Skew(names, by) => {
-            let moved = nodes(names).into_iter().map(|name| {
+        Command::Skew { nodes: names, offset_micros: skew } => {
+            let skew_effects = nodes(names).into_iter().map(|name| {
                 let offset = offsets.entry(name.clone()).or_default();
-                *offset = offset.saturating_add(*by);
+                *offset = offset.saturating_add(*skew);
                 ((FaultKind::ClockSkew, Some(name)), *offset == 0)
             });
-            moved.collect()
+            skew_effects.collect()
         }
-        Command::Drift(names, drift) => each(FaultKind::ClockDrift, names, *drift == 0),
+        Command::Drift { nodes: names, drift_ppm: drift } => {
+            node_effects(FaultKind::ClockDrift, names, *drift == 0)
+        }
         Command::Lab(TargetedCommand { cluster, keyword, command: lab_command, .. }) => {
-            let stand_for = |name: &str| -> Vec<String> {
+            let resolve_short_names = |name: &str| -> Vec<String> {
                 let all = scenario.resolve_nodes(name).into_iter();
                 all.map(|name| name.rsplit_once('.').map_or(name, |(_, short)| short).into())
                     .collect()
             };
-            let is_target = |spec: &&ClusterSpec| cluster.as_ref().is_none_or(|name| *name == spec.name);
+            let is_target =
+                |spec: &&ClusterSpec| cluster.as_ref().is_none_or(|name| *name == spec.name);
             let clusters = scenario.clusters.iter().filter(is_target);
             let restored: Vec<bool> = clusters
-                .filter_map(|it| {
-                    it.kind.restores_initial_state(lab_command, &it.common, &stand_for)
+                .filter_map(|spec| {
+                    spec.kind.restores_initial_state(
+                        lab_command,
+                        &spec.common,
+                        &resolve_short_names,
+                    )
                 })
                 .collect();
             match restored.is_empty() {
                 true => Vec::new(),
-                false => {
-                    Vec::from([((FaultKind::Lab(keyword), cluster.clone()), restored.contains(&true))])
-                }
+                false => Vec::from([(
+                    (FaultKind::Lab(keyword), cluster.clone()),
+                    restored.contains(&true),
+                )]),
             }
         }
-        Command::Leave(names) => each(FaultKind::Membership, names, false),
-        Command::Join(names, _) | Command::AddLearner(names) => {
-            each(FaultKind::Membership, names, true)
+        Command::Leave(names) => node_effects(FaultKind::Membership, names, false),
+        Command::Join { nodes: names, .. } | Command::AddLearner(names) => {
+            node_effects(FaultKind::Membership, names, true)
         }
         Command::Tear(_)
         | Command::Intercept { .. }
         | Command::Mutate { .. }
-        | Command::Weight(..)
-        | Command::Split(..)
-        | Command::Merge(..)
-        | Command::Move(..)
+        | Command::Weight { .. }
+        | Command::Split { .. }
+        | Command::Merge { .. }
+        | Command::Move { .. }
         | Command::Explain(..)
-        | Command::Get(..)
-        | Command::Put(..)
-        | Command::Delete(..)
-        | Command::Batch(..)
+        | Command::Get { .. }
+        | Command::Put { .. }
+        | Command::Delete { .. }
+        | Command::Batch { .. }
         | Command::Traffic(_)
         | Command::StopTraffic(_)
         | Command::Nemesis(_)
@@ -302,7 +320,9 @@ fn setting_effects(
     let specified =
         settings.iter().enumerate().filter_map(|(index, recovers)| Some((index, (*recovers)?)));
     specified
-        .flat_map(|(index, recovers)| targets.iter().map(move |target| ((kind(index), target.clone()), recovers)))
+        .flat_map(|(index, recovers)| {
+            targets.iter().map(move |target| ((kind(index), target.clone()), recovers))
+        })
         .collect()
 }
 

@@ -29,8 +29,8 @@ pub(super) fn from_u128(mut number: u128) -> Digits {
 
 /// The number, if it has no more than 36 digits.
 pub(super) fn to_u128(digits: &[u32]) -> Option<u128> {
-    let next = |number: u128, it: &u32| number * u128::from(BASE) + u128::from(*it);
-    (digits.len() <= 4).then(|| digits.iter().rev().fold(0, next))
+    let append_limb = |number: u128, limb: &u32| number * u128::from(BASE) + u128::from(*limb);
+    (digits.len() <= 4).then(|| digits.iter().rev().fold(0, append_limb))
 }
 
 pub(super) fn parse(text: &str) -> Digits {
@@ -53,16 +53,16 @@ pub(super) fn digit_count(digits: &[u32]) -> usize {
     digits.len().saturating_sub(1) * LIMB_DIGITS + highest
 }
 
-pub(super) fn compare(one: &[u32], other: &[u32]) -> Ordering {
-    one.len().cmp(&other.len()).then_with(|| one.iter().rev().cmp(other.iter().rev()))
+pub(super) fn compare(left: &[u32], right: &[u32]) -> Ordering {
+    left.len().cmp(&right.len()).then_with(|| left.iter().rev().cmp(right.iter().rev()))
 }
 
-pub(super) fn sum(one: &[u32], other: &[u32]) -> Digits {
-    let mut result = Digits::with_capacity(one.len().max(other.len()) + 1);
+pub(super) fn sum(left: &[u32], right: &[u32]) -> Digits {
+    let mut result = Digits::with_capacity(left.len().max(right.len()) + 1);
     let mut carry = 0;
-    for pos in 0..one.len().max(other.len()) {
-        carry += u64::from(one.get(pos).copied().unwrap_or(0));
-        carry += u64::from(other.get(pos).copied().unwrap_or(0));
+    for pos in 0..left.len().max(right.len()) {
+        carry += u64::from(left.get(pos).copied().unwrap_or(0));
+        carry += u64::from(right.get(pos).copied().unwrap_or(0));
         result.push((carry % BASE) as u32);
         carry /= BASE;
     }
@@ -70,27 +70,27 @@ pub(super) fn sum(one: &[u32], other: &[u32]) -> Digits {
     trimmed(result)
 }
 
-pub(super) fn difference(greater: &[u32], other: &[u32]) -> Digits {
-    let mut remainder = greater.to_vec();
-    let mut borrowed = 0;
+pub(super) fn difference(minuend: &[u32], right: &[u32]) -> Digits {
+    let mut remainder = minuend.to_vec();
+    let mut borrow = 0;
     for (pos, digit) in remainder.iter_mut().enumerate() {
-        let less = u64::from(other.get(pos).copied().unwrap_or(0)) + borrowed;
-        borrowed = u64::from(u64::from(*digit) < less);
-        *digit = (u64::from(*digit) + borrowed * BASE - less) as u32;
+        let subtrahend = u64::from(right.get(pos).copied().unwrap_or(0)) + borrow;
+        borrow = u64::from(u64::from(*digit) < subtrahend);
+        *digit = (u64::from(*digit) + borrow * BASE - subtrahend) as u32;
     }
     trimmed(remainder)
 }
 
-pub(super) fn product(one: &[u32], other: &[u32]) -> Digits {
-    let mut result = vec![0; one.len() + other.len()];
-    for (pos, digit) in one.iter().enumerate() {
+pub(super) fn product(left: &[u32], right: &[u32]) -> Digits {
+    let mut result = vec![0; left.len() + right.len()];
+    for (pos, digit) in left.iter().enumerate() {
         let mut carry = 0;
-        for (offset, other) in other.iter().enumerate() {
-            carry += u64::from(*digit) * u64::from(*other) + u64::from(result[pos + offset]);
+        for (offset, right) in right.iter().enumerate() {
+            carry += u64::from(*digit) * u64::from(*right) + u64::from(result[pos + offset]);
             result[pos + offset] = (carry % BASE) as u32;
             carry /= BASE;
         }
-        result[pos + other.len()] = carry as u32;
+        result[pos + right.len()] = carry as u32;
     }
     trimmed(result)
 }
@@ -111,35 +111,41 @@ pub(super) fn div_rem(digits: &[u32], divisor: &[u32]) -> (Digits, Digits) {
     }
     // Knuth's Algorithm D (TAOCP 4.3.1): after normalization, an estimate is at most 2 too high.
     let normalizer = (BASE / (u64::from(divisor[divisor.len() - 1]) + 1)) as u32;
-    let (mut remainder, divisor) = (product(digits, &[normalizer]), product(divisor, &[normalizer]));
+    let (mut remainder, divisor) =
+        (product(digits, &[normalizer]), product(divisor, &[normalizer]));
     let width = divisor.len();
     remainder.resize(digits.len() + 1, 0);
-    let (first, second) = (u64::from(divisor[width - 1]), u64::from(divisor[width - 2]));
+    let (divisor_top, divisor_second) =
+        (u64::from(divisor[width - 1]), u64::from(divisor[width - 2]));
     let mut quotient = vec![0; remainder.len() - width];
     for pos in (0..quotient.len()).rev() {
-        let upper =
+        let partial_dividend =
             u64::from(remainder[pos + width]) * BASE + u64::from(remainder[pos + width - 1]);
-        let (mut guess, mut left) = (upper / first, upper % first);
-        while guess >= BASE || guess * second > left * BASE + u64::from(remainder[pos + width - 2])
+        let (mut estimate, mut estimate_remainder) =
+            (partial_dividend / divisor_top, partial_dividend % divisor_top);
+        while estimate >= BASE
+            || estimate * divisor_second
+                > estimate_remainder * BASE + u64::from(remainder[pos + width - 2])
         {
-            guess -= 1;
-            left += first;
-            if left >= BASE {
+            estimate -= 1;
+            estimate_remainder += divisor_top;
+            if estimate_remainder >= BASE {
                 break;
             }
         }
-        if !sub_mul(&mut remainder[pos..=pos + width], &divisor, guess) {
+        if !sub_mul(&mut remainder[pos..=pos + width], &divisor, estimate) {
             // Still one too high: add the divisor back.
-            guess -= 1;
+            estimate -= 1;
             let mut carry = 0;
-            for (digit, more) in remainder[pos..=pos + width].iter_mut().zip(divisor.iter().chain(&[0]))
+            for (digit, divisor_limb) in
+                remainder[pos..=pos + width].iter_mut().zip(divisor.iter().chain(&[0]))
             {
-                carry += u64::from(*digit) + u64::from(*more);
+                carry += u64::from(*digit) + u64::from(*divisor_limb);
                 *digit = (carry % BASE) as u32;
                 carry /= BASE;
             }
         }
-        quotient[pos] = guess as u32;
+        quotient[pos] = estimate as u32;
     }
     (trimmed(quotient), div_rem_limb(&trimmed(remainder), normalizer).0)
 }
@@ -147,15 +153,15 @@ pub(super) fn div_rem(digits: &[u32], divisor: &[u32]) -> (Digits, Digits) {
 /// Subtracts `divisor * quotient` in place; returns false on underflow.
 fn sub_mul(remainder: &mut [u32], divisor: &[u32], quotient: u64) -> bool {
     let mut borrow = 0;
-    for (digit, less) in remainder.iter_mut().zip(divisor.iter().chain(&[0])) {
-        borrow += u64::from(*less) * quotient;
-        let less = borrow % BASE;
+    for (digit, divisor_limb) in remainder.iter_mut().zip(divisor.iter().chain(&[0])) {
+        borrow += u64::from(*divisor_limb) * quotient;
+        let subtrahend = borrow % BASE;
         borrow /= BASE;
-        if u64::from(*digit) < less {
+        if u64::from(*digit) < subtrahend {
             borrow += 1;
             *digit += BASE as u32;
         }
-        *digit -= less as u32;
+        *digit -= subtrahend as u32;
     }
     borrow == 0
 }
@@ -163,9 +169,9 @@ fn sub_mul(remainder: &mut [u32], divisor: &[u32], quotient: u64) -> bool {
 fn div_rem_limb(digits: &[u32], divisor: u32) -> (Digits, Digits) {
     let (mut quotient, mut remainder) = (digits.to_vec(), 0);
     for digit in quotient.iter_mut().rev() {
-        let upper = remainder * BASE + u64::from(*digit);
-        *digit = (upper / u64::from(divisor)) as u32;
-        remainder = upper % u64::from(divisor);
+        let partial_dividend = remainder * BASE + u64::from(*digit);
+        *digit = (partial_dividend / u64::from(divisor)) as u32;
+        remainder = partial_dividend % u64::from(divisor);
     }
     (trimmed(quotient), from_u128(remainder.into()))
 }
@@ -199,7 +205,11 @@ mod tests {
             }
             let (quotient, remainder) = div_rem(&number, &divisor);
             assert!(compare(&remainder, &divisor).is_lt(), "{number:?} / {divisor:?}");
-            assert_eq!(sum(&product(&quotient, &divisor), &remainder), number, "{number:?} / {divisor:?}");
+            assert_eq!(
+                sum(&product(&quotient, &divisor), &remainder),
+                number,
+                "{number:?} / {divisor:?}"
+            );
             let result = sum(&number, &divisor);
             assert_eq!(difference(&result, &divisor), number);
         }

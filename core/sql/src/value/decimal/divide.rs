@@ -11,17 +11,18 @@ impl Decimal {
     fn leading_group(&self) -> (u64, i64) {
         let digits = self.digits();
         let Some((highest, rest)) = digits.split_last() else { return (0, 0) };
-        let (mut lead, mut length) = (u64::from(*highest), highest.ilog10() + 1);
+        let (mut leading_digits, mut length) = (u64::from(*highest), highest.ilog10() + 1);
         if let Some(next) = rest.last() {
-            (lead, length) = (lead * 1_000_000_000 + u64::from(*next), length + 9);
+            (leading_digits, length) =
+                (leading_digits * 1_000_000_000 + u64::from(*next), length + 9);
         }
         let power = digits::digit_count(&digits) as i64 - 1 - self.scale() as i64;
         let weight = power.div_euclid(4);
-        let required = (power - 4 * weight + 1) as u32;
-        let first = if length > required {
-            lead / 10_u64.pow(length - required)
+        let group_len = (power - 4 * weight + 1) as u32;
+        let first = if length > group_len {
+            leading_digits / 10_u64.pow(length - group_len)
         } else {
-            lead * 10_u64.pow(required - length)
+            leading_digits * 10_u64.pow(group_len - length)
         };
         (first, weight)
     }
@@ -38,20 +39,22 @@ impl Decimal {
     /// Rounds half away from zero. `other` must be nonzero.
     pub(super) fn divide(&self, other: &Self) -> SqlResult<Self> {
         let scale = self.quotient_scale(other);
-        let more = scale + other.scale() - self.scale();
-        if let (Self::Short(dividend, _), Self::Short(divisor, _)) = (self, other)
-            && let Some(dividend) = pow10(more).and_then(|it| it.checked_mul((*dividend).into()))
+        let extra_scale = scale + other.scale() - self.scale();
+        if let (Self::Short { mantissa: dividend, .. }, Self::Short { mantissa: divisor, .. }) =
+            (self, other)
+            && let Some(dividend) =
+                pow10(extra_scale).and_then(|it| it.checked_mul((*dividend).into()))
         {
             let divisor = i128::from(*divisor);
-            let (quotient, rest) = (dividend / divisor, dividend % divisor);
-            let round_up = 2 * rest.unsigned_abs() >= divisor.unsigned_abs();
-            let step = if (dividend < 0) == (divisor < 0) { 1 } else { -1 };
-            return Self::new(quotient + if round_up { step } else { 0 }, scale);
+            let (quotient, remainder) = (dividend / divisor, dividend % divisor);
+            let round_up = 2 * remainder.unsigned_abs() >= divisor.unsigned_abs();
+            let sign = if (dividend < 0) == (divisor < 0) { 1 } else { -1 };
+            return Self::new(quotient + if round_up { sign } else { 0 }, scale);
         }
         let divisor = other.digits();
-        let (mut quotient, rest) =
-            digits::div_rem(&digits::mul_pow10(&self.digits(), more), &divisor);
-        if digits::compare(&digits::sum(&rest, &rest), &divisor).is_ge() {
+        let (mut quotient, remainder) =
+            digits::div_rem(&digits::mul_pow10(&self.digits(), extra_scale), &divisor);
+        if digits::compare(&digits::sum(&remainder, &remainder), &divisor).is_ge() {
             quotient = digits::sum(&quotient, &[1]);
         }
         Self::from_digits(self.is_negative() != other.is_negative(), quotient, scale)

@@ -23,12 +23,15 @@ use digits::Digits;
 #[derive(Clone, Debug)]
 pub enum Decimal {
     /// The mantissa fits in 64 bits.
-    Short(i64, u16),
-    Long(Rc<Long>),
+    Short {
+        mantissa: i64,
+        scale: u16,
+    },
+    Long(Rc<BigDecimal>),
 }
 
 #[derive(Debug)]
-pub struct Long {
+pub struct BigDecimal {
     negative: bool,
     digits: Digits,
     scale: u16,
@@ -40,15 +43,18 @@ fn pow10(power: usize) -> Option<i128> {
 
 fn overflow_error() -> SqlError {
     let max_digits = limits::MAX_NUMERIC_DIGITS;
-    SqlError::new(SqlState::NumericValueOutOfRange, format!(
-        "value overflows numeric format: more than {max_digits} digits before or after the \
+    SqlError::new(
+        SqlState::NumericValueOutOfRange,
+        format!(
+            "value overflows numeric format: more than {max_digits} digits before or after the \
          decimal point"
-    ))
+        ),
+    )
 }
 
 impl From<i64> for Decimal {
     fn from(number: i64) -> Self {
-        Self::Short(number, 0)
+        Self::Short { mantissa: number, scale: 0 }
     }
 }
 
@@ -56,29 +62,29 @@ impl Decimal {
     pub fn new(mantissa: i128, scale: usize) -> SqlResult<Self> {
         match (i64::try_from(mantissa), u16::try_from(scale)) {
             (Ok(mantissa), Ok(scale)) if usize::from(scale) <= limits::MAX_NUMERIC_DIGITS => {
-                Ok(Self::Short(mantissa, scale))
+                Ok(Self::Short { mantissa, scale })
             }
             _ => Self::from_digits(mantissa < 0, digits::from_u128(mantissa.unsigned_abs()), scale),
         }
     }
 
     fn from_digits(negative: bool, digits: Digits, scale: usize) -> SqlResult<Self> {
-        let before = digits::digit_count(&digits).saturating_sub(scale);
-        if scale > limits::MAX_NUMERIC_DIGITS || before > limits::MAX_NUMERIC_DIGITS {
+        let integer_digits = digits::digit_count(&digits).saturating_sub(scale);
+        if scale > limits::MAX_NUMERIC_DIGITS || integer_digits > limits::MAX_NUMERIC_DIGITS {
             return Err(overflow_error());
         }
         let magnitude = digits::to_u128(&digits).and_then(|it| i128::try_from(it).ok());
         let mantissa = magnitude.and_then(|it| i64::try_from(if negative { -it } else { it }).ok());
         Ok(match mantissa {
-            Some(mantissa) => Self::Short(mantissa, scale as u16),
-            None => Self::Long(Rc::new(Long { negative, digits, scale: scale as u16 })),
+            Some(mantissa) => Self::Short { mantissa, scale: scale as u16 },
+            None => Self::Long(Rc::new(BigDecimal { negative, digits, scale: scale as u16 })),
         })
     }
 
     #[must_use]
     pub fn scale(&self) -> usize {
         match self {
-            Self::Short(_, scale) => usize::from(*scale),
+            Self::Short { scale, .. } => usize::from(*scale),
             Self::Long(long) => usize::from(long.scale),
         }
     }
@@ -86,19 +92,19 @@ impl Decimal {
     #[must_use]
     pub fn is_negative(&self) -> bool {
         match self {
-            Self::Short(mantissa, _) => *mantissa < 0,
+            Self::Short { mantissa, .. } => *mantissa < 0,
             Self::Long(long) => long.negative,
         }
     }
 
     #[must_use]
     pub fn is_zero(&self) -> bool {
-        matches!(self, Self::Short(0, _))
+        matches!(self, Self::Short { mantissa: 0, .. })
     }
 
     fn digits(&self) -> Cow<'_, [u32]> {
         match self {
-            Self::Short(mantissa, _) => {
+            Self::Short { mantissa, .. } => {
                 Cow::Owned(digits::from_u128(mantissa.unsigned_abs().into()))
             }
             Self::Long(long) => Cow::Borrowed(&long.digits),
@@ -109,7 +115,7 @@ impl Decimal {
     #[must_use]
     pub fn size_bytes(&self) -> u64 {
         let count = match self {
-            Self::Short(mantissa, _) => {
+            Self::Short { mantissa, .. } => {
                 mantissa.unsigned_abs().checked_ilog10().map_or(0, |it| it + 1)
             }
             Self::Long(long) => digits::digit_count(&long.digits) as u32,
@@ -120,40 +126,49 @@ impl Decimal {
     #[must_use]
     pub fn negated(&self) -> Self {
         match self {
-            Self::Short(mantissa, scale) if *mantissa != i64::MIN => Self::Short(-mantissa, *scale),
+            Self::Short { mantissa, scale } if *mantissa != i64::MIN => {
+                Self::Short { mantissa: -mantissa, scale: *scale }
+            }
             _ => {
                 let (negative, digits) = (!self.is_negative(), self.digits().into_owned());
-                Self::Long(Rc::new(Long { negative, digits, scale: self.scale() as u16 }))
+                Self::Long(Rc::new(BigDecimal { negative, digits, scale: self.scale() as u16 }))
             }
         }
     }
 
     /// Arithmetic operators only. A divisor must be nonzero.
-    pub fn binary_op(infix: BinaryOp, one: &Self, other: &Self) -> SqlResult<Self> {
-        match infix {
-            BinaryOp::Add => one.try_add(other),
-            BinaryOp::Subtract => one.try_add(&other.negated()),
-            BinaryOp::Multiply => one.try_mul(other),
-            BinaryOp::Divide => one.divide(other),
-            BinaryOp::Modulo => one.remainder(other),
-            _ => Err(SqlError::new(SqlState::UndefinedFunction, format!("operator {} requires integer operands", infix.symbol()))),
+    pub fn binary_op(op: BinaryOp, left: &Self, right: &Self) -> SqlResult<Self> {
+        match op {
+            BinaryOp::Add => left.try_add(right),
+            BinaryOp::Subtract => left.try_add(&right.negated()),
+            BinaryOp::Multiply => left.try_mul(right),
+            BinaryOp::Divide => left.divide(right),
+            BinaryOp::Modulo => left.remainder(right),
+            _ => Err(SqlError::new(
+                SqlState::UndefinedFunction,
+                format!("operator {} requires integer operands", op.symbol()),
+            )),
         }
     }
 
     /// Both mantissas at the larger scale, if they fit in 128 bits.
     fn align(&self, other: &Self) -> Option<(i128, i128, usize)> {
-        let (Self::Short(one, scale), Self::Short(right, next)) = (self, other) else {
+        let (
+            Self::Short { mantissa: left, scale },
+            Self::Short { mantissa: right, scale: right_scale },
+        ) = (self, other)
+        else {
             return None;
         };
-        let (one, right) = (i128::from(*one), i128::from(*right));
-        let max_scale = usize::from(*scale.max(next));
-        if scale == next {
-            return Some((one, right, max_scale));
+        let (left, right) = (i128::from(*left), i128::from(*right));
+        let max_scale = usize::from(*scale.max(right_scale));
+        if scale == right_scale {
+            return Some((left, right, max_scale));
         }
         let rescale = |mantissa: i128, scale: u16| {
             mantissa.checked_mul(pow10(max_scale - usize::from(scale))?)
         };
-        Some((rescale(one, *scale)?, rescale(right, *next)?, max_scale))
+        Some((rescale(left, *scale)?, rescale(right, *right_scale)?, max_scale))
     }
 
     fn align_digits(&self, other: &Self) -> (Digits, Digits, usize) {
@@ -163,8 +178,8 @@ impl Decimal {
     }
 
     pub fn try_add(&self, other: &Self) -> SqlResult<Self> {
-        if let Some((one, right, scale)) = self.align(other)
-            && let Some(sum) = one.checked_add(right)
+        if let Some((left, right, scale)) = self.align(other)
+            && let Some(sum) = left.checked_add(right)
         {
             return Self::new(sum, scale);
         }
@@ -185,8 +200,10 @@ impl Decimal {
 
     fn try_mul(&self, other: &Self) -> SqlResult<Self> {
         let scale = self.scale() + other.scale();
-        if let (Self::Short(one, _), Self::Short(right, _)) = (self, other) {
-            return Self::new(i128::from(*one) * i128::from(*right), scale);
+        if let (Self::Short { mantissa: left, .. }, Self::Short { mantissa: right, .. }) =
+            (self, other)
+        {
+            return Self::new(i128::from(*left) * i128::from(*right), scale);
         }
         let magnitude = digits::product(&self.digits(), &other.digits());
         Self::from_digits(self.is_negative() != other.is_negative(), magnitude, scale)
@@ -196,15 +213,15 @@ impl Decimal {
 impl Ord for Decimal {
     /// Compares numerically: 1.0 equals 1.00.
     fn cmp(&self, other: &Self) -> Ordering {
-        if let Some((one, right, _)) = self.align(other) {
-            return one.cmp(&right);
+        if let Some((left, right, _)) = self.align(other) {
+            return left.cmp(&right);
         }
         match (self.is_negative(), other.is_negative()) {
             (true, false) => Ordering::Less,
             (false, true) => Ordering::Greater,
             (negative, _) => {
-                let (one, right, _) = self.align_digits(other);
-                let order = digits::compare(&one, &right);
+                let (left, right, _) = self.align_digits(other);
+                let order = digits::compare(&left, &right);
                 if negative { order.reverse() } else { order }
             }
         }

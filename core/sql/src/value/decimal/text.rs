@@ -11,10 +11,10 @@ impl fmt::Display for Decimal {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         let scale = self.scale();
         let digits = digits::to_text(&self.digits());
-        let (whole, rest) = digits.split_at(digits.len().saturating_sub(scale));
+        let (integer_part, fraction) = digits.split_at(digits.len().saturating_sub(scale));
         let sign = if self.is_negative() { "-" } else { "" };
-        write!(out, "{sign}{}", if whole.is_empty() { "0" } else { whole })?;
-        if scale > 0 { write!(out, ".{rest:0>scale$}") } else { Ok(()) }
+        write!(out, "{sign}{}", if integer_part.is_empty() { "0" } else { integer_part })?;
+        if scale > 0 { write!(out, ".{fraction:0>scale$}") } else { Ok(()) }
     }
 }
 
@@ -31,9 +31,12 @@ impl Decimal {
             Some((mantissa, exponent)) => (mantissa, Some(exponent)),
             None => (magnitude, None),
         };
-        let (whole, fraction) = mantissa.split_once('.').unwrap_or((mantissa, ""));
+        let (integer_part, fraction) = mantissa.split_once('.').unwrap_or((mantissa, ""));
         let is_digits = |text: &str| text.bytes().all(|it| it.is_ascii_digit());
-        if whole.len() + fraction.len() == 0 || !is_digits(whole) || !is_digits(fraction) {
+        if integer_part.len() + fraction.len() == 0
+            || !is_digits(integer_part)
+            || !is_digits(fraction)
+        {
             return Ok(None);
         }
         let exponent = match exponent {
@@ -46,15 +49,15 @@ impl Decimal {
                 exponent.parse::<i32>().map_err(|_| overflow_error())?
             }
         };
-        let whole = whole.trim_start_matches('0');
+        let integer_part = integer_part.trim_start_matches('0');
         let scale = fraction.len() as i64 - i64::from(exponent);
         let max_digits = limits::MAX_NUMERIC_DIGITS as i64;
-        let digits = whole.len() as i64 + fraction.len() as i64;
+        let digits = integer_part.len() as i64 + fraction.len() as i64;
         // A loose bound that avoids huge allocations; `from_digits` enforces the exact limit.
         if digits > 3 * max_digits || scale.abs() > 2 * max_digits {
             return Err(overflow_error());
         }
-        let mut magnitude = digits::parse(&format!("{whole}{fraction}"));
+        let mut magnitude = digits::parse(&format!("{integer_part}{fraction}"));
         if scale < 0 {
             magnitude = digits::mul_pow10(&magnitude, scale.unsigned_abs() as usize);
         }
@@ -65,10 +68,10 @@ impl Decimal {
     #[must_use]
     pub fn to_f64(&self) -> f64 {
         // Up to 2^53 and 10^22 both operands are exact, so the quotient is correctly rounded.
-        if let Self::Short(mantissa, scale @ ..=22) = self
+        if let Self::Short { mantissa, scale: scale @ ..=22 } = self
             && mantissa.unsigned_abs() < 1 << 53
         {
-            return *mantissa as f64 / (0..*scale).fold(1.0, |all, _| all * 10.0);
+            return *mantissa as f64 / (0..*scale).fold(1.0, |power, _| power * 10.0);
         }
         let sign = if self.is_negative() { "-" } else { "" };
         let digits = digits::to_text(&self.digits());

@@ -16,7 +16,7 @@ const PAGES_PER_IO: usize = 16;
 pub enum CheckpointStep {
     /// Journal or in-place page writes.
     Pages(Vec<FileChange>),
-    Root(Superblock),
+    Superblock(Superblock),
 }
 
 #[derive(Clone, Debug)]
@@ -29,10 +29,10 @@ pub struct Checkpoint {
 impl Checkpoint {
     /// Without a journal (a planted bug), in-place writes precede the superblock.
     #[must_use]
-    pub fn new(pages: &[FileChange], root: Superblock) -> Self {
+    pub fn new(pages: &[FileChange], superblock: Superblock) -> Self {
         let mut steps = VecDeque::new();
         let count = pages.len() as u32;
-        if let Some(file) = root.journal {
+        if let Some(file) = superblock.journal {
             let copies = pages.iter().zip(0..).filter_map(|(change, block)| match change {
                 FileChange::Write(_, page) => {
                     Some(FileChange::Write(BlockAddr { file, block }, page.clone()))
@@ -43,11 +43,11 @@ impl Checkpoint {
             steps.extend(
                 copies.chunks(PAGES_PER_IO).map(|chunk| CheckpointStep::Pages(chunk.to_vec())),
             );
-            steps.push_back(CheckpointStep::Root(root));
+            steps.push_back(CheckpointStep::Superblock(superblock));
         }
         steps.extend(pages.chunks(PAGES_PER_IO).map(|chunk| CheckpointStep::Pages(chunk.to_vec())));
-        if root.journal.is_none() {
-            steps.push_back(CheckpointStep::Root(root));
+        if superblock.journal.is_none() {
+            steps.push_back(CheckpointStep::Superblock(superblock));
         }
         Self { pages: count, total_steps: steps.len() as u32, steps }
     }

@@ -14,7 +14,7 @@ pub mod pool;
 use super::engine::{BackgroundEvent, EngineOutput, StorageBugs, StorageOp, StorageResponse};
 use super::entry::{Entry, Key};
 use super::files::{Block, BlockAddr, FIRST_DYNAMIC_FILE, FileChange, Files, PAGE_FILE, ROOT_FILE};
-use super::wait::{PendingReads, Task};
+use super::pending_reads::{PendingReads, Task};
 use super::wal::Wal;
 use alloc::collections::VecDeque;
 use alloc::rc::Rc;
@@ -25,19 +25,19 @@ use pool::BufferPool;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct BtreeConfig {
-    pub page: u32,
+    pub page_bytes: u32,
     /// Buffer pool size in bytes.
-    pub cache: u64,
+    pub cache_bytes: u64,
     /// WAL size in bytes that triggers a checkpoint.
-    pub log: u64,
+    pub max_wal_bytes: u64,
 }
 
 /// Describes a write batch, for handling its completion.
 #[derive(Clone, Copy, Debug, Default)]
 struct BatchInfo {
     /// Highest WAL sequence number in the batch.
-    log: Option<u32>,
-    step: bool,
+    wal_seq: Option<u32>,
+    has_checkpoint_step: bool,
     superblock: Option<Superblock>,
 }
 
@@ -45,22 +45,22 @@ struct BatchInfo {
 pub struct Btree {
     config: BtreeConfig,
     bugs: StorageBugs,
-    log: Wal,
+    wal: Wal,
     pool: BufferPool,
     root_page: PageId,
     next_page: PageId,
     next_file: u32,
     superblock: Superblock,
     checkpoint: Option<Checkpoint>,
-    busy: bool,
-    waiting: PendingReads,
+    checkpoint_io_in_flight: bool,
+    pending_reads: PendingReads,
     /// Key range and parent height of each page being read, for validation.
     expected_pages: Vec<(PageId, (Key, Key), u32)>,
     in_flight: VecDeque<BatchInfo>,
     /// The batch being assembled.
     batch: BatchInfo,
     stalled: VecDeque<Task>,
-    garbage: Vec<FileChange>,
+    pending_deletes: Vec<FileChange>,
 }
 
 fn page_addr(id: PageId) -> BlockAddr {
@@ -72,15 +72,16 @@ impl Btree {
     #[must_use]
     pub fn open(config: BtreeConfig, bugs: StorageBugs, files: &Files) -> (Self, u64) {
         let superblock = |block| match files.block(BlockAddr { file: ROOT_FILE, block }) {
-            Some(Block::Root(superblock)) => Some(*superblock),
+            Some(Block::Superblock(superblock)) => Some(*superblock),
             _ => None,
         };
         let newest =
             [superblock(0), superblock(1)].into_iter().flatten().max_by_key(|it| it.number);
         let superblock = newest.unwrap_or(Superblock { next_page: 1, ..Superblock::default() });
-        let mut pool = BufferPool::new((config.cache / u64::from(config.page.max(1))) as usize);
+        let mut pool =
+            BufferPool::new((config.cache_bytes / u64::from(config.page_bytes.max(1))) as usize);
         if newest.is_none() {
-            pool.put(Rc::new(Page::leaf(0, (0, Key::MAX), config.page)), true);
+            pool.put(Rc::new(Page::leaf(0, (0, Key::MAX), config.page_bytes)), true);
         }
         let mut bytes_read = Superblock::BYTES;
         // Redo in-place writes that may not have completed.
@@ -90,19 +91,22 @@ impl Btree {
                 pool.put(page.clone(), true);
             }
         }
-        let (entries, logs) = Wal::recover(files, superblock.log.max(FIRST_DYNAMIC_FILE));
+        let (entries, wal_segments) =
+            Wal::recover(files, superblock.first_wal_segment.max(FIRST_DYNAMIC_FILE));
         let file_ids = files.file_ids();
-        let used = |file: &u32| {
-            *file < FIRST_DYNAMIC_FILE || logs.contains(file) || superblock.journal == Some(*file)
+        let is_live = |file: &u32| {
+            *file < FIRST_DYNAMIC_FILE
+                || wal_segments.contains(file)
+                || superblock.journal == Some(*file)
         };
         let garbage =
-            file_ids.iter().filter(|file| !used(file)).map(|file| FileChange::Remove(*file));
-        let garbage = garbage.collect();
+            file_ids.iter().filter(|file| !is_live(file)).map(|file| FileChange::Remove(*file));
+        let pending_deletes = garbage.collect();
         let file =
             file_ids.last().map_or(FIRST_DYNAMIC_FILE, |last| FIRST_DYNAMIC_FILE.max(last + 1));
         let seq = entries.iter().map(|entry| entry.seq).fold(superblock.seq, u32::max);
         let mut tree = Self {
-            log: Wal::new(logs, file, seq, bugs.early_ack),
+            wal: Wal::new(wal_segments, file, seq, bugs.early_ack),
             config,
             bugs,
             pool,
@@ -111,19 +115,19 @@ impl Btree {
             next_file: file + 1,
             superblock,
             checkpoint: None,
-            busy: false,
-            waiting: PendingReads::default(),
+            checkpoint_io_in_flight: false,
+            pending_reads: PendingReads::default(),
             expected_pages: Vec::new(),
             in_flight: VecDeque::new(),
             batch: BatchInfo::default(),
             stalled: VecDeque::new(),
-            garbage,
+            pending_deletes,
         };
         for entry in entries {
             bytes_read += entry.bytes();
             while let Err(id) = tree.find_leaf(entry.key, &mut 0) {
                 let block = files.block(page_addr(id));
-                bytes_read += u64::from(config.page);
+                bytes_read += u64::from(config.page_bytes);
                 tree.load_page(id, block);
             }
             tree.put(entry);
@@ -133,33 +137,34 @@ impl Btree {
 
     /// Returns the key's leaf and its inclusive upper bound, or the page to read first.
     fn find_leaf(&mut self, key: Key, accessed: &mut u32) -> Result<(Rc<Page>, Key), PageId> {
-        let (mut id, mut keys, mut parent_height) = (self.root_page, (0, Key::MAX), u32::MAX);
+        let (mut id, mut key_range, mut parent_height) = (self.root_page, (0, Key::MAX), u32::MAX);
         loop {
             let Some(page) = self.pool.get(id) else {
                 if !self.expected_pages.iter().any(|(existing, ..)| *existing == id) {
-                    self.expected_pages.push((id, keys, parent_height));
+                    self.expected_pages.push((id, key_range, parent_height));
                 }
                 return Err(id);
             };
             if page.height >= parent_height {
                 // Only corruption breaks the height order. Replace the page so that the descent
                 // terminates.
-                self.pool.put(Rc::new(Page::leaf(id, keys, self.config.page)), true);
+                self.pool.put(Rc::new(Page::leaf(id, key_range, self.config.page_bytes)), true);
                 continue;
             }
             *accessed += 1;
             parent_height = page.height;
-            match page.child(key, keys) {
-                Some((child, within)) => (id, keys) = (child, within),
-                None => return Ok((page.clone(), keys.1)),
+            match page.child(key, key_range) {
+                Some((child, child_range)) => (id, key_range) = (child, child_range),
+                None => return Ok((page.clone(), key_range.1)),
             }
         }
     }
 
     /// Caches a fetched page. One that contradicts its parent is corrupt and becomes an empty leaf.
     fn load_page(&mut self, id: PageId, block: Option<&Block>) {
-        let at = self.expected_pages.iter().position(|(existing, ..)| *existing == id);
-        let Some((_, keys, parent_height)) = at.map(|at| self.expected_pages.swap_remove(at))
+        let index = self.expected_pages.iter().position(|(existing, ..)| *existing == id);
+        let Some((_, key_range, parent_height)) =
+            index.map(|index| self.expected_pages.swap_remove(index))
         else {
             return;
         };
@@ -167,10 +172,12 @@ impl Btree {
             Some(Block::Page(page)) => Some(page.clone()),
             _ => None,
         };
-        let fits = |page: &Rc<Page>| page.height < parent_height && (page.low, page.high) == keys;
+        let matches_parent =
+            |page: &Rc<Page>| page.height < parent_height && (page.low, page.high) == key_range;
         let is_root = id == self.root_page;
-        let page = intact.filter(|page| is_root || fits(page));
-        let page = page.unwrap_or_else(|| Rc::new(Page::leaf(id, keys, self.config.page)));
+        let page = intact.filter(|page| is_root || matches_parent(page));
+        let page =
+            page.unwrap_or_else(|| Rc::new(Page::leaf(id, key_range, self.config.page_bytes)));
         self.pool.put(page, false);
     }
 
@@ -178,20 +185,22 @@ impl Btree {
     fn put(&mut self, entry: Entry) {
         let mut path = Vec::new();
         let mut id = self.root_page;
-        let all = (0, Key::MAX);
-        while let Some((child, _)) = self.pool.get(id).and_then(|page| page.child(entry.key, all)) {
+        let full_range = (0, Key::MAX);
+        while let Some((child, _)) =
+            self.pool.get(id).and_then(|page| page.child(entry.key, full_range))
+        {
             path.push(id);
             id = child;
         }
         let Some(page) = self.pool.get_mut(id) else { return };
         let PageKind::Leaf(entries) = &mut page.kind else { return };
         let mut at_end = false;
-        match (entries.binary_search_by_key(&entry.key, |existing| existing.key), entry.len) {
-            (Ok(at), Some(_)) => entries[at] = entry,
-            (Ok(at), None) => drop(entries.remove(at)),
-            (Err(at), Some(_)) => {
-                at_end = at > 0 && at == entries.len() && page.high == Key::MAX;
-                entries.insert(at, entry);
+        match (entries.binary_search_by_key(&entry.key, |existing| existing.key), entry.value_len) {
+            (Ok(index), Some(_)) => entries[index] = entry,
+            (Ok(index), None) => drop(entries.remove(index)),
+            (Err(index), Some(_)) => {
+                at_end = index > 0 && index == entries.len() && page.high == Key::MAX;
+                entries.insert(index, entry);
             }
             (Err(_), None) => {}
         }
@@ -202,7 +211,7 @@ impl Btree {
             let separator = (upper.low, upper.id);
             self.pool.put(Rc::new(upper), true);
             let Some(parent) = path.pop() else {
-                let (root_page, size) = (self.next_page, self.config.page);
+                let (root_page, size) = (self.next_page, self.config.page_bytes);
                 self.next_page += 1;
                 let kind = PageKind::Inner(Vec::from([(low, id), separator]));
                 let page =
@@ -214,8 +223,8 @@ impl Btree {
             if let Some(PageKind::Inner(children)) =
                 self.pool.get_mut(parent).map(|page| &mut page.kind)
             {
-                let at = children.partition_point(|(low, _)| *low <= separator.0);
-                children.insert(at, separator);
+                let index = children.partition_point(|(low, _)| *low <= separator.0);
+                children.insert(index, separator);
             }
             id = parent;
         }
@@ -230,11 +239,11 @@ impl Btree {
     fn run_task(&mut self, mut task: Task, out: &mut EngineOutput) {
         loop {
             let mut accessed = 0;
-            let (leaf, high) = match self.find_leaf(task.next, &mut accessed) {
+            let (leaf, high) = match self.find_leaf(task.resume_key, &mut accessed) {
                 Ok(found) => found,
                 Err(id) => {
-                    let bytes = u64::from(self.config.page);
-                    return self.waiting.wait(task, page_addr(id), bytes, &mut out.reads);
+                    let bytes = u64::from(self.config.page_bytes);
+                    return self.pending_reads.wait(task, page_addr(id), bytes, &mut out.reads);
                 }
             };
             task.cost.blocks_accessed += accessed;
@@ -243,22 +252,22 @@ impl Btree {
                 return self.write(task, out);
             }
             let PageKind::Leaf(entries) = &leaf.kind else { return };
-            let (from, StorageOp::Scan(_, count)) = (task.op.key(), task.op) else {
+            let (from, StorageOp::Scan { limit: count, .. }) = (task.op.key(), task.op) else {
                 let key = task.op.key();
                 let found = entries.binary_search_by_key(&key, |entry| entry.key);
-                let answer = StorageResponse::Found(found.ok().map(|at| entries[at]));
-                let depends_on = self.log.last_unsynced(key, key);
-                return self.log.respond(task.op_id, answer, task.cost, depends_on, out);
+                let response = StorageResponse::Found(found.ok().map(|index| entries[index]));
+                let depends_on = self.wal.last_unsynced(key, key);
+                return self.wal.respond(task.op_id, response, task.cost, depends_on, out);
             };
-            task.found.extend(entries.iter().filter(|entry| entry.key >= task.next));
+            task.found.extend(entries.iter().filter(|entry| entry.key >= task.resume_key));
             if task.found.len() >= count as usize || high == Key::MAX {
                 task.found.truncate(count as usize);
                 let last = task.found.last().map_or(Key::MAX, |entry| entry.key);
-                let depends_on = self.log.last_unsynced(from, last);
-                let answer = StorageResponse::Scanned(task.found);
-                return self.log.respond(task.op_id, answer, task.cost, depends_on, out);
+                let depends_on = self.wal.last_unsynced(from, last);
+                let response = StorageResponse::Scanned(task.found);
+                return self.wal.respond(task.op_id, response, task.cost, depends_on, out);
             }
-            task.next = high + 1;
+            task.resume_key = high + 1;
         }
     }
 
@@ -271,19 +280,21 @@ impl Btree {
             self.stalled.push_back(task);
             return;
         }
-        let len = if let StorageOp::Put(_, len) = task.op { Some(len) } else { None };
-        let entry = self.log.append(task.op.key(), len);
+        let len =
+            if let StorageOp::Put { value_len: len, .. } = task.op { Some(len) } else { None };
+        let entry = self.wal.append(task.op.key(), len);
         self.put(entry);
-        let answer = StorageResponse::Written(entry);
-        self.log.respond(task.op_id, answer, task.cost, Some(entry.seq), out);
+        let response = StorageResponse::Written(entry);
+        self.wal.respond(task.op_id, response, task.cost, Some(entry.seq), out);
     }
 
     fn is_full(&self) -> bool {
-        self.checkpoint.is_some() && self.pool.dirty + self.pool.writing >= self.pool.capacity()
+        self.checkpoint.is_some()
+            && self.pool.dirty_pages + self.pool.checkpoint_pages >= self.pool.capacity()
     }
 
     pub fn on_read_complete(&mut self, id: u32, blocks: &[Block], out: &mut EngineOutput) {
-        if let Some((addr, tasks)) = self.waiting.take(id) {
+        if let Some((addr, tasks)) = self.pending_reads.take(id) {
             self.load_page(addr.block, blocks.first());
             for task in tasks {
                 self.run_task(task, out);
@@ -294,41 +305,43 @@ impl Btree {
 
     pub fn on_write_complete(&mut self, out: &mut EngineOutput) {
         let Some(batch) = self.in_flight.pop_front() else { return };
-        if let Some(seq) = batch.log {
-            self.log.on_durable(seq, out);
+        if let Some(seq) = batch.wal_seq {
+            self.wal.on_durable(seq, out);
         }
-        self.busy &= !batch.step;
+        self.checkpoint_io_in_flight &= !batch.has_checkpoint_step;
         if let Some(superblock) = batch.superblock {
-            let before = core::mem::replace(&mut self.superblock, superblock);
-            self.garbage.extend(before.journal.map(FileChange::Remove));
-            self.log.truncate_before(superblock.log, &mut self.garbage);
+            let previous = core::mem::replace(&mut self.superblock, superblock);
+            self.pending_deletes.extend(previous.journal.map(FileChange::Remove));
+            self.wal.truncate_before(superblock.first_wal_segment, &mut self.pending_deletes);
         }
         self.advance(out);
     }
 
     /// Advances the checkpoint, retries stalled writes and emits the write batch.
     fn advance(&mut self, out: &mut EngineOutput) {
-        let is_due =
-            self.log.bytes >= self.config.log || self.pool.dirty * 2 >= self.pool.capacity();
+        let is_due = self.wal.bytes >= self.config.max_wal_bytes
+            || self.pool.dirty_pages * 2 >= self.pool.capacity();
         if self.checkpoint.is_none() && is_due {
             self.begin_checkpoint(out);
         }
-        if let Some(checkpoint) = self.checkpoint.as_mut().filter(|_| !self.busy) {
-            self.busy = true;
+        if let Some(checkpoint) = self.checkpoint.as_mut().filter(|_| !self.checkpoint_io_in_flight)
+        {
+            self.checkpoint_io_in_flight = true;
             match checkpoint.next_step() {
                 Some(CheckpointStep::Pages(changes)) => {
-                    self.batch.step = true;
+                    self.batch.has_checkpoint_step = true;
                     out.changes.extend(changes);
                 }
-                Some(CheckpointStep::Root(superblock)) => {
-                    (self.batch.step, self.batch.superblock) = (true, Some(superblock));
+                Some(CheckpointStep::Superblock(superblock)) => {
+                    (self.batch.has_checkpoint_step, self.batch.superblock) =
+                        (true, Some(superblock));
                     let addr = BlockAddr { file: ROOT_FILE, block: superblock.number % 2 };
-                    out.changes.push(FileChange::Write(addr, Block::Root(superblock)));
+                    out.changes.push(FileChange::Write(addr, Block::Superblock(superblock)));
                 }
                 None => {
-                    out.events.push(BackgroundEvent::Checkpointed(checkpoint.pages));
+                    out.events.push(BackgroundEvent::Checkpointed { pages: checkpoint.pages });
                     self.pool.end_checkpoint();
-                    (self.checkpoint, self.busy) = (None, false);
+                    (self.checkpoint, self.checkpoint_io_in_flight) = (None, false);
                 }
             }
         }
@@ -338,31 +351,31 @@ impl Btree {
                 self.run_task(task, out);
             }
         }
-        self.batch.log = self.log.flush(out).or(self.batch.log);
-        out.changes.append(&mut self.garbage);
+        self.batch.wal_seq = self.wal.flush(out).or(self.batch.wal_seq);
+        out.changes.append(&mut self.pending_deletes);
         if !out.changes.is_empty() {
             self.in_flight.push_back(core::mem::take(&mut self.batch));
         }
     }
 
     fn begin_checkpoint(&mut self, out: &mut EngineOutput) {
-        self.batch.log = self.log.flush(out).or(self.batch.log);
-        let log = self.next_file;
-        self.log.rotate(log);
+        self.batch.wal_seq = self.wal.flush(out).or(self.batch.wal_seq);
+        let wal_segment = self.next_file;
+        self.wal.rotate(wal_segment);
         // One file for the new WAL segment and one for the journal.
         self.next_file += 2;
         if self.bugs.early_wal_truncation {
-            self.log.truncate_before(log, &mut self.garbage);
+            self.wal.truncate_before(wal_segment, &mut self.pending_deletes);
         }
         let pages = self.pool.begin_checkpoint();
-        out.events.push(BackgroundEvent::CheckpointStarted(pages.len() as u32));
+        out.events.push(BackgroundEvent::CheckpointStarted { pages: pages.len() as u32 });
         let superblock = Superblock {
             number: self.superblock.number + 1,
             root_page: self.root_page,
             next_page: self.next_page,
-            log,
-            seq: self.log.seq,
-            journal: (!self.bugs.no_journal).then_some(log + 1),
+            first_wal_segment: wal_segment,
+            seq: self.wal.seq,
+            journal: (!self.bugs.no_journal).then_some(wal_segment + 1),
         };
         self.checkpoint = Some(Checkpoint::new(&pages, superblock));
     }
@@ -373,7 +386,7 @@ impl Btree {
     }
 
     #[must_use]
-    pub fn extent(&self) -> (PageId, u32) {
+    pub fn root_and_page_count(&self) -> (PageId, u32) {
         (self.root_page, self.next_page)
     }
 
@@ -394,13 +407,13 @@ impl Btree {
     }
 
     #[must_use]
-    pub fn stalled(&self) -> usize {
+    pub fn stalled_writes(&self) -> usize {
         self.stalled.len()
     }
 
     /// WAL bytes written since the last checkpoint began.
     #[must_use]
-    pub fn log_bytes(&self) -> u64 {
-        self.log.bytes
+    pub fn wal_bytes(&self) -> u64 {
+        self.wal.bytes
     }
 }

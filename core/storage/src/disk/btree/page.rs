@@ -40,7 +40,7 @@ pub struct Superblock {
     pub root_page: PageId,
     pub next_page: PageId,
     /// Recovery replays the WAL from this segment.
-    pub log: u32,
+    pub first_wal_segment: u32,
     /// Highest sequence number covered by the checkpoint.
     pub seq: u32,
     /// The doublewrite file, which holds copies of this checkpoint's pages.

@@ -20,18 +20,24 @@ struct Frame {
 #[derive(Clone, Debug)]
 pub struct BufferPool {
     frames: BTreeMap<PageId, Frame>,
-    hand: PageId,
+    clock_hand: PageId,
     /// In pages.
     capacity: usize,
-    pub dirty: usize,
+    pub dirty_pages: usize,
     /// Number of pages that the current checkpoint is writing.
-    pub writing: usize,
+    pub checkpoint_pages: usize,
 }
 
 impl BufferPool {
     #[must_use]
     pub fn new(capacity: usize) -> Self {
-        Self { frames: BTreeMap::new(), hand: 0, capacity: capacity.max(8), dirty: 0, writing: 0 }
+        Self {
+            frames: BTreeMap::new(),
+            clock_hand: 0,
+            capacity: capacity.max(8),
+            dirty_pages: 0,
+            checkpoint_pages: 0,
+        }
     }
 
     #[must_use]
@@ -64,33 +70,36 @@ impl BufferPool {
     /// Marks the page dirty.
     pub fn get_mut(&mut self, id: PageId) -> Option<&mut Page> {
         let frame = self.frames.get_mut(&id)?;
-        self.dirty += usize::from(!core::mem::replace(&mut frame.dirty, true));
+        self.dirty_pages += usize::from(!core::mem::replace(&mut frame.dirty, true));
         Some(Rc::make_mut(&mut frame.page))
     }
 
     pub fn put(&mut self, page: Rc<Page>, dirty: bool) {
         let id = page.id;
         let frame = Frame { page, dirty, writing: false, referenced: true };
-        let before = self.frames.insert(id, frame);
-        self.dirty += usize::from(dirty);
-        self.dirty -= usize::from(before.is_some_and(|frame| frame.dirty));
+        let replaced = self.frames.insert(id, frame);
+        self.dirty_pages += usize::from(dirty);
+        self.dirty_pages -= usize::from(replaced.is_some_and(|frame| frame.dirty));
         // Two sweeps: the first may only clear reference bits.
-        let mut left = self.frames.len() * 2;
-        while self.frames.len() > self.capacity && left > 0 {
-            left -= 1;
-            let next =
-                self.frames.range(self.hand..).next().or_else(|| self.frames.first_key_value());
-            let Some((&at, _)) = next else { return };
-            self.hand = at.wrapping_add(1);
-            let Some(frame) = self.frames.get_mut(&at) else { return };
+        let mut steps_left = self.frames.len() * 2;
+        while self.frames.len() > self.capacity && steps_left > 0 {
+            steps_left -= 1;
+            let next = self
+                .frames
+                .range(self.clock_hand..)
+                .next()
+                .or_else(|| self.frames.first_key_value());
+            let Some((&candidate, _)) = next else { return };
+            self.clock_hand = candidate.wrapping_add(1);
+            let Some(frame) = self.frames.get_mut(&candidate) else { return };
             let was_referenced = core::mem::take(&mut frame.referenced);
             if !was_referenced
                 && !frame.dirty
                 && !frame.writing
                 && frame.page.height == 0
-                && at != id
+                && candidate != id
             {
-                self.frames.remove(&at);
+                self.frames.remove(&candidate);
             }
         }
     }
@@ -103,12 +112,12 @@ impl BufferPool {
             let addr = BlockAddr { file: PAGE_FILE, block: frame.page.id };
             changes.push(FileChange::Write(addr, Block::Page(frame.page.clone())));
         }
-        (self.dirty, self.writing) = (0, changes.len());
+        (self.dirty_pages, self.checkpoint_pages) = (0, changes.len());
         changes
     }
 
     pub fn end_checkpoint(&mut self) {
         self.frames.values_mut().for_each(|frame| frame.writing = false);
-        self.writing = 0;
+        self.checkpoint_pages = 0;
     }
 }

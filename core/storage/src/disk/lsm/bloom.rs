@@ -43,10 +43,10 @@ impl BloomFilter {
 
     #[must_use]
     pub fn may_contain(&self, key: Key) -> bool {
-        let has = |bit: u64| {
-            self.words.get((bit / 64) as usize).is_none_or(|it| it >> (bit % 64) & 1 == 1)
+        let is_set = |bit: u64| {
+            self.words.get((bit / 64) as usize).is_none_or(|word| word >> (bit % 64) & 1 == 1)
         };
-        self.bit_positions(key).all(has)
+        self.bit_positions(key).all(is_set)
     }
 
     #[must_use]

@@ -15,15 +15,15 @@ pub enum CompactionStyle {
 pub struct LsmConfig {
     pub compaction: CompactionStyle,
     /// Memtable and SSTable size in bytes.
-    pub memtable: u64,
+    pub memtable_bytes: u64,
     /// Size ratio between levels (levelled) or runs per level (tiered).
     pub fanout: u32,
     /// Bloom filter bits per key; 0 disables filters.
-    pub filter: u32,
+    pub bloom_bits_per_key: u32,
     /// Block size in bytes.
-    pub block: u32,
+    pub block_bytes: u32,
     /// Block cache size in bytes.
-    pub cache: u64,
+    pub cache_bytes: u64,
 }
 
 impl LsmConfig {
@@ -31,7 +31,7 @@ impl LsmConfig {
     #[must_use]
     pub fn target_bytes(&self, level: usize) -> u64 {
         let multiplier = u64::from(self.fanout).saturating_pow(level.max(1) as u32);
-        self.memtable.saturating_mul(multiplier)
+        self.memtable_bytes.saturating_mul(multiplier)
     }
 
     /// `None` for levels limited by run count instead of bytes.

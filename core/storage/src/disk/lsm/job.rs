@@ -19,8 +19,8 @@ pub struct Job {
     pub plan: Option<CompactionPlan>,
     pub output: SortedRun,
     /// For a flush, the first WAL segment still needed afterwards.
-    pub log: Option<u32>,
-    pub busy: bool,
+    pub first_wal_segment: Option<u32>,
+    pub io_in_flight: bool,
     /// A durable manifest references the output.
     pub installed: bool,
     /// Bytes to read plus bytes to write.
@@ -28,42 +28,42 @@ pub struct Job {
     pub done_bytes: u64,
     reads: VecDeque<BlockRead>,
     input_entries: Vec<Entry>,
-    chunks: VecDeque<Vec<FileChange>>,
+    write_batches: VecDeque<Vec<FileChange>>,
 }
 
 impl Job {
-    fn new(plan: Option<CompactionPlan>, log: Option<u32>) -> Self {
+    fn new(plan: Option<CompactionPlan>, first_wal_segment: Option<u32>) -> Self {
         let (output, input_entries) = (SortedRun::new(), Vec::new());
-        let (reads, chunks) = (VecDeque::new(), VecDeque::new());
+        let (reads, write_batches) = (VecDeque::new(), VecDeque::new());
         Self {
             plan,
             output,
-            log,
-            busy: false,
+            first_wal_segment,
+            io_in_flight: false,
             installed: false,
             total_bytes: 0,
             done_bytes: 0,
             reads,
             input_entries,
-            chunks,
+            write_batches,
         }
     }
 
     /// Flushes a memtable whose WAL ends before `first_wal_segment`.
     pub fn flush(
         entries: &[Entry],
-        log: u32,
+        first_wal_segment: u32,
         options: (&LsmConfig, StorageBugs),
         next_file: &mut impl FnMut() -> u32,
     ) -> Self {
-        let mut job = Self::new(None, Some(log));
+        let mut job = Self::new(None, Some(first_wal_segment));
         job.build(entries, options, next_file);
         job
     }
 
     pub fn compaction(plan: CompactionPlan) -> Self {
         let mut reads = VecDeque::new();
-        let no_overlap = plan.from > 0 && plan.inputs.len() == 1;
+        let no_overlap = plan.source_level > 0 && plan.inputs.len() == 1;
         if no_overlap && plan.inputs.iter().all(|table| table.tombstones == 0) {
             // Trivial move: the table changes level without a rewrite.
             let output = plan.inputs.clone();
@@ -96,7 +96,7 @@ impl Job {
             let fits = |entry: &&Entry| {
                 bytes += entry.bytes();
                 // A flush always produces a single table.
-                self.plan.is_none() || bytes <= config.memtable
+                self.plan.is_none() || bytes <= config.memtable_bytes
             };
             let count = entries.iter().take_while(fits).count().max(1);
             let (table_entries, rest) = entries.split_at(count);
@@ -104,12 +104,12 @@ impl Job {
                 SsTable::build(next_file(), table_entries, config, bugs.filter_omits_tombstones);
             self.output.push(built.table);
             for chunk in built.changes.chunks(BLOCKS_PER_IO as usize) {
-                self.chunks.push_back(chunk.to_vec());
+                self.write_batches.push_back(chunk.to_vec());
             }
             entries = rest;
         }
         let bytes = |chunk: &Vec<FileChange>| chunk.iter().map(FileChange::bytes).sum::<u64>();
-        self.total_bytes = self.done_bytes + self.chunks.iter().map(bytes).sum::<u64>();
+        self.total_bytes = self.done_bytes + self.write_batches.iter().map(bytes).sum::<u64>();
     }
 
     pub fn next_read(&mut self) -> Option<BlockRead> {
@@ -138,7 +138,7 @@ impl Job {
         if let Some(plan) = &self.plan {
             let (_, bugs) = options;
             let keep = |entry: &Entry| {
-                entry.len.is_some()
+                entry.value_len.is_some()
                     || !bugs.early_tombstone_drop && levels.may_exist_below(entry.key, plan)
             };
             entries.retain(keep);
@@ -147,7 +147,7 @@ impl Job {
     }
 
     pub fn next_write(&mut self) -> Option<Vec<FileChange>> {
-        let chunk = self.chunks.pop_front()?;
+        let chunk = self.write_batches.pop_front()?;
         self.done_bytes += chunk.iter().map(FileChange::bytes).sum::<u64>();
         Some(chunk)
     }
@@ -155,6 +155,6 @@ impl Job {
     /// Whether all table I/O has been issued, leaving only the manifest update.
     #[must_use]
     pub fn is_written(&self) -> bool {
-        self.reads.is_empty() && self.chunks.is_empty()
+        self.reads.is_empty() && self.write_batches.is_empty()
     }
 }

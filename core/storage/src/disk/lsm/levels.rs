@@ -26,7 +26,7 @@ pub struct Levels {
 #[derive(Clone, Debug)]
 pub struct CompactionPlan {
     pub inputs: Vec<Rc<SsTable>>,
-    pub from: usize,
+    pub source_level: usize,
 }
 
 fn bytes(run: &SortedRun) -> u64 {
@@ -51,7 +51,7 @@ impl Levels {
     /// Total bytes by which levels exceed their targets.
     #[must_use]
     pub fn compaction_debt(&self, config: &LsmConfig) -> u64 {
-        let over = |(level, runs): (usize, &Vec<SortedRun>)| match config.compaction {
+        let excess_bytes = |(level, runs): (usize, &Vec<SortedRun>)| match config.compaction {
             CompactionStyle::Tiered => {
                 let fanout = config.fanout as usize;
                 runs.iter().rev().skip(fanout - 1).map(bytes).sum()
@@ -63,7 +63,7 @@ impl Levels {
                 self.bytes(level).saturating_sub(config.target_bytes(level))
             }
         };
-        self.runs.iter().enumerate().map(over).sum()
+        self.runs.iter().enumerate().map(excess_bytes).sum()
     }
 
     /// `cursors` holds one key per level, so that tables are picked round-robin.
@@ -73,9 +73,9 @@ impl Levels {
         config: &LsmConfig,
         cursors: &mut Vec<Key>,
     ) -> Option<CompactionPlan> {
-        let whole_level = |from: usize| {
-            let inputs = self.runs[from].iter().flatten().cloned().collect();
-            CompactionPlan { inputs, from }
+        let whole_level = |source_level: usize| {
+            let inputs = self.runs[source_level].iter().flatten().cloned().collect();
+            CompactionPlan { inputs, source_level }
         };
         match config.compaction {
             CompactionStyle::Tiered => {
@@ -88,14 +88,15 @@ impl Levels {
                 Some(plan)
             }
             CompactionStyle::Levelled => {
-                let over = |level: &usize| self.bytes(*level) > config.target_bytes(*level);
-                let from = (1..self.runs.len()).find(over)?;
-                cursors.resize(cursors.len().max(from + 1), 0);
-                let run = self.runs[from].first()?;
-                let next = run.iter().find(|table| table.first_key >= cursors[from]);
+                let exceeds_target =
+                    |level: &usize| self.bytes(*level) > config.target_bytes(*level);
+                let source_level = (1..self.runs.len()).find(exceeds_target)?;
+                cursors.resize(cursors.len().max(source_level + 1), 0);
+                let run = self.runs[source_level].first()?;
+                let next = run.iter().find(|table| table.first_key >= cursors[source_level]);
                 let table = next.or_else(|| run.first())?.clone();
-                cursors[from] = table.last_key.saturating_add(1);
-                let mut plan = CompactionPlan { inputs: Vec::from([table]), from };
+                cursors[source_level] = table.last_key.saturating_add(1);
+                let mut plan = CompactionPlan { inputs: Vec::from([table]), source_level };
                 self.add_overlapping(&mut plan);
                 Some(plan)
             }
@@ -105,7 +106,7 @@ impl Levels {
     fn add_overlapping(&self, plan: &mut CompactionPlan) {
         let first = plan.inputs.iter().map(|table| table.first_key).min().unwrap_or(0);
         let last = plan.inputs.iter().map(|table| table.last_key).max().unwrap_or(0);
-        let below = self.runs.get(plan.from + 1).into_iter().flatten().flatten();
+        let below = self.runs.get(plan.source_level + 1).into_iter().flatten().flatten();
         plan.inputs.extend(below.filter(|table| table.overlaps(first, last)).cloned());
     }
 
@@ -113,7 +114,7 @@ impl Levels {
     /// stay.
     #[must_use]
     pub fn may_exist_below(&self, key: Key, plan: &CompactionPlan) -> bool {
-        let deeper = self.runs.iter().skip(plan.from + 1).flatten().flatten();
+        let deeper = self.runs.iter().skip(plan.source_level + 1).flatten().flatten();
         let mut others = deeper.filter(|table| !plan.inputs.iter().any(|it| it.file == table.file));
         others.any(|table| table.overlaps(key, key))
     }
@@ -135,19 +136,19 @@ impl Levels {
         output: SortedRun,
         config: &LsmConfig,
     ) {
-        let to = plan.from + 1;
-        if self.runs.len() <= to {
-            self.runs.resize(to + 1, Vec::new());
+        let target_level = plan.source_level + 1;
+        if self.runs.len() <= target_level {
+            self.runs.resize(target_level + 1, Vec::new());
         }
         for run in self.runs.iter_mut().flatten() {
             run.retain(|table| !plan.inputs.iter().any(|it| it.file == table.file));
         }
-        match (config.compaction, self.runs[to].first_mut()) {
+        match (config.compaction, self.runs[target_level].first_mut()) {
             (CompactionStyle::Levelled, Some(run)) => {
                 run.extend(output);
                 run.sort_by_key(|table| table.first_key);
             }
-            _ => self.runs[to].insert(0, output),
+            _ => self.runs[target_level].insert(0, output),
         }
         self.runs.iter_mut().for_each(|runs| runs.retain(|run| !run.is_empty()));
         while self.runs.last().is_some_and(Vec::is_empty) {

@@ -20,7 +20,7 @@ use super::engine::{
 };
 use super::entry::{self, Entry, Key};
 use super::files::{Block, BlockAddr, FIRST_DYNAMIC_FILE, FileChange, Files, ROOT_FILE};
-use super::wait::{PendingReads, Task};
+use super::pending_reads::{PendingReads, Task};
 use super::wal::Wal;
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::rc::Rc;
@@ -47,7 +47,7 @@ impl Memtable {
 #[derive(Clone, Copy, Debug, Default)]
 struct BatchInfo {
     /// Highest WAL sequence number in the batch.
-    log: Option<u32>,
+    wal_seq: Option<u32>,
     /// Whether each job has a write in the batch.
     jobs: [bool; 2],
     manifest_job: Option<usize>,
@@ -57,7 +57,7 @@ struct BatchInfo {
 pub struct Lsm {
     config: LsmConfig,
     bugs: StorageBugs,
-    log: Wal,
+    wal: Wal,
     memtable: Memtable,
     /// The immutable memtable being flushed.
     frozen: Option<Rc<Memtable>>,
@@ -65,20 +65,20 @@ pub struct Lsm {
     /// Indexed by `FLUSH` and `COMPACTION`.
     jobs: [Option<Job>; 2],
     /// ID of the compaction's in-flight read.
-    job_read: Option<u32>,
+    compaction_read_id: Option<u32>,
     compaction_cursors: Vec<Key>,
     manifest: Manifest,
     /// Levels to install once the in-flight manifest is durable.
     next_levels: Option<Levels>,
     next_file: u32,
     cache: BlockCache<Rc<[Entry]>>,
-    waiting: PendingReads,
+    pending_reads: PendingReads,
     in_flight: VecDeque<BatchInfo>,
     /// The batch being assembled.
     batch: BatchInfo,
     /// Writes blocked by a write stall, with their operation IDs.
     stalled: VecDeque<(u32, StorageOp)>,
-    garbage: Vec<FileChange>,
+    pending_deletes: Vec<FileChange>,
 }
 
 const FLUSH: usize = 0;
@@ -88,13 +88,16 @@ impl Lsm {
     /// Recovers the tree; also returns the number of bytes read.
     #[must_use]
     pub fn open(config: LsmConfig, bugs: StorageBugs, files: &Files) -> (Self, u64) {
-        let root = |block| match files.block(BlockAddr { file: ROOT_FILE, block }) {
+        let manifest_in_slot = |block| match files.block(BlockAddr { file: ROOT_FILE, block }) {
             Some(Block::Manifest(manifest)) => Some(manifest),
             _ => None,
         };
-        let newest = [root(0), root(1)].into_iter().flatten().max_by_key(|it| it.number);
+        let newest = [manifest_in_slot(0), manifest_in_slot(1)]
+            .into_iter()
+            .flatten()
+            .max_by_key(|it| it.number);
         let manifest = newest.map_or_else(Manifest::default, |it| (**it).clone());
-        let mut read = manifest.bytes();
+        let mut bytes_read = manifest.bytes();
         let mut levels = Levels::default();
         for runs in &manifest.levels {
             let table = |addr: &BlockAddr| match files.block(*addr) {
@@ -104,44 +107,47 @@ impl Lsm {
             let runs = runs.iter().map(|run| run.iter().filter_map(table).collect());
             levels.runs.push(runs.filter(|run: &levels::SortedRun| !run.is_empty()).collect());
         }
-        read += levels.tables().map(|table| table.footer_bytes()).sum::<u64>();
-        let (entries, logs) = Wal::recover(files, manifest.log.max(FIRST_DYNAMIC_FILE));
+        bytes_read += levels.tables().map(|table| table.footer_bytes()).sum::<u64>();
+        let (entries, wal_segments) =
+            Wal::recover(files, manifest.first_wal_segment.max(FIRST_DYNAMIC_FILE));
         let mut memtable = Memtable::default();
         let mut seq = manifest.seq;
         for entry in entries {
-            read += entry.bytes();
+            bytes_read += entry.bytes();
             seq = seq.max(entry.seq);
             memtable.put(entry);
         }
         let file_ids = files.file_ids();
-        let listed = |file: u32| levels.tables().any(|table| table.file == file);
-        let used = |file: &u32| *file < FIRST_DYNAMIC_FILE || logs.contains(file) || listed(*file);
+        let in_manifest = |file: u32| levels.tables().any(|table| table.file == file);
+        let is_live = |file: &u32| {
+            *file < FIRST_DYNAMIC_FILE || wal_segments.contains(file) || in_manifest(*file)
+        };
         let garbage =
-            file_ids.iter().filter(|file| !used(file)).map(|file| FileChange::Remove(*file));
-        let garbage = garbage.collect();
+            file_ids.iter().filter(|file| !is_live(file)).map(|file| FileChange::Remove(*file));
+        let pending_deletes = garbage.collect();
         let file =
             file_ids.last().map_or(FIRST_DYNAMIC_FILE, |last| FIRST_DYNAMIC_FILE.max(last + 1));
         let lsm = Self {
-            log: Wal::new(logs, file, seq, bugs.early_ack),
-            cache: BlockCache::new(config.cache),
+            wal: Wal::new(wal_segments, file, seq, bugs.early_ack),
+            cache: BlockCache::new(config.cache_bytes),
             config,
             bugs,
             memtable,
             frozen: None,
             levels,
             jobs: [None, None],
-            job_read: None,
+            compaction_read_id: None,
             compaction_cursors: Vec::new(),
             manifest,
             next_levels: None,
             next_file: file + 1,
-            waiting: PendingReads::default(),
+            pending_reads: PendingReads::default(),
             in_flight: VecDeque::new(),
             batch: BatchInfo::default(),
             stalled: VecDeque::new(),
-            garbage,
+            pending_deletes,
         };
-        (lsm, read)
+        (lsm, bytes_read)
     }
 
     pub fn submit(&mut self, op_id: u32, op: StorageOp, out: &mut EngineOutput) {
@@ -159,10 +165,10 @@ impl Lsm {
     }
 
     fn write(&mut self, op_id: u32, op: StorageOp, out: &mut EngineOutput) {
-        let len = if let StorageOp::Put(_, len) = op { Some(len) } else { None };
-        let entry = self.log.append(op.key(), len);
+        let len = if let StorageOp::Put { value_len: len, .. } = op { Some(len) } else { None };
+        let entry = self.wal.append(op.key(), len);
         self.memtable.put(entry);
-        self.log.respond(
+        self.wal.respond(
             op_id,
             StorageResponse::Written(entry),
             IoCost::default(),
@@ -173,38 +179,38 @@ impl Lsm {
 
     /// Freezes the memtable if it is full. Returns false if the write must stall.
     fn make_room_for_write(&mut self, out: &mut EngineOutput) -> bool {
-        if self.memtable.bytes < self.config.memtable {
+        if self.memtable.bytes < self.config.memtable_bytes {
             return true;
         }
         if self.jobs[FLUSH].is_some() || self.levels.l0_runs() >= self.config.l0_stall_threshold() {
             return false;
         }
         // Buffered writes belong to the old memtable's segment.
-        self.batch.log = self.log.flush(out).or(self.batch.log);
-        let mut next = self.next_file;
+        self.batch.wal_seq = self.wal.flush(out).or(self.batch.wal_seq);
+        let mut next_file = self.next_file;
         let mut allocate_file = || {
-            next += 1;
-            next - 1
+            next_file += 1;
+            next_file - 1
         };
         let file = allocate_file();
-        self.log.rotate(file);
+        self.wal.rotate(file);
         if self.bugs.early_wal_truncation {
-            self.log.truncate_before(file, &mut self.garbage);
+            self.wal.truncate_before(file, &mut self.pending_deletes);
         }
         let full = core::mem::take(&mut self.memtable);
         let entries: Vec<Entry> = full.entries.values().copied().collect();
         let options = (&self.config, self.bugs);
         self.jobs[FLUSH] = Some(Job::flush(&entries, file, options, &mut allocate_file));
-        self.next_file = next;
+        self.next_file = next_file;
         self.frozen = Some(Rc::new(full));
         true
     }
 
     pub fn on_read_complete(&mut self, id: u32, blocks: &[Block], out: &mut EngineOutput) {
-        if self.job_read == Some(id) {
-            self.job_read = None;
+        if self.compaction_read_id == Some(id) {
+            self.compaction_read_id = None;
             self.on_compaction_read(blocks);
-        } else if let Some((addr, tasks)) = self.waiting.take(id) {
+        } else if let Some((addr, tasks)) = self.pending_reads.take(id) {
             let block = match blocks.first() {
                 Some(Block::Data(entries)) => {
                     self.cache.put(addr, entries.clone(), entry::bytes(entries));
@@ -222,13 +228,13 @@ impl Lsm {
     }
 
     fn on_compaction_read(&mut self, blocks: &[Block]) {
-        let mut next = self.next_file;
+        let mut next_file = self.next_file;
         let mut allocate_file = || {
-            next += 1;
-            next - 1
+            next_file += 1;
+            next_file - 1
         };
         if let Some(job) = &mut self.jobs[COMPACTION] {
-            job.busy = false;
+            job.io_in_flight = false;
             job.on_read_complete(
                 blocks,
                 &self.levels,
@@ -236,17 +242,17 @@ impl Lsm {
                 &mut allocate_file,
             );
         }
-        self.next_file = next;
+        self.next_file = next_file;
     }
 
     pub fn on_write_complete(&mut self, out: &mut EngineOutput) {
         let Some(batch) = self.in_flight.pop_front() else { return };
-        if let Some(seq) = batch.log {
-            self.log.on_durable(seq, out);
+        if let Some(seq) = batch.wal_seq {
+            self.wal.on_durable(seq, out);
         }
         for (job, in_batch) in self.jobs.iter_mut().zip(batch.jobs) {
             if let Some(job) = job.as_mut().filter(|_| in_batch) {
-                job.busy = false;
+                job.io_in_flight = false;
             }
         }
         if let Some(job) = batch.manifest_job {
@@ -262,14 +268,14 @@ impl Lsm {
         if let Some(levels) = self.next_levels.take() {
             self.levels = levels;
         }
-        if let Some(file) = job.log {
+        if let Some(file) = job.first_wal_segment {
             self.frozen = None;
-            self.log.truncate_before(file, &mut self.garbage);
+            self.wal.truncate_before(file, &mut self.pending_deletes);
         }
         let inputs = job.plan.iter().flat_map(|plan| &plan.inputs);
         for table in inputs.filter(|table| !job.output.iter().any(|it| it.file == table.file)) {
             self.cache.evict_file(table.file);
-            self.garbage.push(FileChange::Remove(table.file));
+            self.pending_deletes.push(FileChange::Remove(table.file));
         }
     }
 
@@ -278,21 +284,21 @@ impl Lsm {
         for job_index in [FLUSH, COMPACTION] {
             self.step_job(job_index, out);
         }
-        let waited = self.stalled.len();
+        let stalled_before = self.stalled.len();
         while !self.stalled.is_empty() && self.make_room_for_write(out) {
             if let Some((op_id, op)) = self.stalled.pop_front() {
                 self.write(op_id, op, out);
             }
         }
-        if self.stalled.len() < waited {
+        if self.stalled.len() < stalled_before {
             out.events.push(BackgroundEvent::Resumed);
             if !self.stalled.is_empty() {
                 out.events.push(BackgroundEvent::Stalled);
             }
         }
         self.step_job(FLUSH, out);
-        self.batch.log = self.log.flush(out).or(self.batch.log);
-        out.changes.append(&mut self.garbage);
+        self.batch.wal_seq = self.wal.flush(out).or(self.batch.wal_seq);
+        out.changes.append(&mut self.pending_deletes);
         if !out.changes.is_empty() {
             self.in_flight.push_back(core::mem::take(&mut self.batch));
         }
@@ -306,32 +312,40 @@ impl Lsm {
                 return;
             };
             let bytes = plan.inputs.iter().map(|table| table.bytes).sum();
-            out.events.push(BackgroundEvent::CompactionStarted(plan.from as u32, bytes));
+            out.events.push(BackgroundEvent::CompactionStarted {
+                source_level: plan.source_level as u32,
+                input_bytes: bytes,
+            });
             self.jobs[COMPACTION] = Some(Job::compaction(plan));
         }
-        let Some(job) = self.jobs[job_index].as_mut().filter(|job| !job.busy) else { return };
+        let Some(job) = self.jobs[job_index].as_mut().filter(|job| !job.io_in_flight) else {
+            return;
+        };
         if let Some(mut read) = job.next_read() {
-            read.id = self.waiting.next_read_id();
-            self.job_read = Some(read.id);
-            job.busy = true;
+            read.id = self.pending_reads.next_read_id();
+            self.compaction_read_id = Some(read.id);
+            job.io_in_flight = true;
             out.reads.push(read);
             return;
         }
-        let early = job_index == FLUSH && self.bugs.early_manifest;
-        if !job.installed && (early || job.is_written()) {
+        let manifest_before_data = job_index == FLUSH && self.bugs.early_manifest;
+        if !job.installed && (manifest_before_data || job.is_written()) {
             if self.next_levels.is_none() {
-                job.busy = true;
+                job.io_in_flight = true;
                 self.write_manifest(job_index, out);
             }
         } else if let Some(chunk) = job.next_write() {
-            job.busy = true;
+            job.io_in_flight = true;
             self.batch.jobs[job_index] = true;
             out.changes.extend(chunk);
         } else {
             let bytes = job.output.iter().map(|table| table.bytes).sum();
             out.events.push(match &job.plan {
-                None => BackgroundEvent::Flushed(bytes),
-                Some(plan) => BackgroundEvent::Compacted(plan.from as u32, bytes),
+                None => BackgroundEvent::Flushed { bytes },
+                Some(plan) => BackgroundEvent::Compacted {
+                    source_level: plan.source_level as u32,
+                    output_bytes: bytes,
+                },
             });
             self.jobs[job_index] = None;
         }
@@ -351,8 +365,8 @@ impl Lsm {
         };
         self.manifest = Manifest {
             number: self.manifest.number + 1,
-            log: job.log.unwrap_or(self.manifest.log),
-            seq: self.log.seq,
+            first_wal_segment: job.first_wal_segment.unwrap_or(self.manifest.first_wal_segment),
+            seq: self.wal.seq,
             levels: levels.runs.iter().map(addrs).collect(),
         };
         let addr = BlockAddr { file: ROOT_FILE, block: self.manifest.number % 2 };
@@ -392,14 +406,14 @@ impl Lsm {
     }
 
     #[must_use]
-    pub fn stalled(&self) -> usize {
+    pub fn stalled_writes(&self) -> usize {
         self.stalled.len()
     }
 
     /// WAL bytes written for the active memtable.
     #[must_use]
-    pub fn log_bytes(&self) -> u64 {
-        self.log.bytes
+    pub fn wal_bytes(&self) -> u64 {
+        self.wal.bytes
     }
 
     #[must_use]

@@ -3,7 +3,7 @@
 use super::super::engine::{EngineOutput, StorageOp, StorageResponse};
 use super::super::entry::{Entry, Key, sort_and_keep_newest};
 use super::super::files::BlockAddr;
-use super::super::wait::Task;
+use super::super::pending_reads::Task;
 use super::{Lsm, Memtable};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
@@ -17,15 +17,15 @@ impl Lsm {
     /// Runs a read until it completes or misses the cache.
     pub(super) fn read(&mut self, mut task: Task, out: &mut EngineOutput) {
         let mut accessed = 0;
-        let missing = match task.op {
-            StorageOp::Scan(from, count) => {
+        let uncached_block = match task.op {
+            StorageOp::Scan { start: from, limit: count } => {
                 match self.scan(&mut task, count as usize, &mut accessed) {
                     Ok(()) => {
                         let found = core::mem::take(&mut task.found);
                         let last = found.last().map_or(Key::MAX, |entry| entry.key);
                         task.cost.blocks_accessed = task.cost.blocks_accessed.max(accessed);
-                        let depends_on = self.log.last_unsynced(from, last);
-                        self.log.respond(
+                        let depends_on = self.wal.last_unsynced(from, last);
+                        self.wal.respond(
                             task.op_id,
                             StorageResponse::Scanned(found),
                             task.cost,
@@ -37,21 +37,26 @@ impl Lsm {
                     Err(addr) => addr,
                 }
             }
-            StorageOp::Get(key) | StorageOp::Put(key, _) | StorageOp::Delete(key) => {
+            StorageOp::Get(key) | StorageOp::Put { key, .. } | StorageOp::Delete(key) => {
                 match self.find(key, &task.pinned, &mut accessed) {
                     Ok(found) => {
                         task.cost.blocks_accessed = accessed;
-                        let answer =
-                            StorageResponse::Found(found.filter(|entry| entry.len.is_some()));
-                        let depends_on = self.log.last_unsynced(key, key);
-                        self.log.respond(task.op_id, answer, task.cost, depends_on, out);
+                        let response =
+                            StorageResponse::Found(found.filter(|entry| entry.value_len.is_some()));
+                        let depends_on = self.wal.last_unsynced(key, key);
+                        self.wal.respond(task.op_id, response, task.cost, depends_on, out);
                         return;
                     }
                     Err(addr) => addr,
                 }
             }
         };
-        self.waiting.wait(task, missing, u64::from(self.config.block), &mut out.reads);
+        self.pending_reads.wait(
+            task,
+            uncached_block,
+            u64::from(self.config.block_bytes),
+            &mut out.reads,
+        );
     }
 
     fn block(&mut self, addr: BlockAddr, pinned: &PinnedBlocks) -> Result<Rc<[Entry]>, BlockAddr> {
@@ -81,8 +86,8 @@ impl Lsm {
         for addr in addrs {
             let block = self.block(addr, pinned)?;
             *accessed += 1;
-            if let Ok(at) = block.binary_search_by_key(&key, |entry| entry.key) {
-                return Ok(Some(block[at]));
+            if let Ok(index) = block.binary_search_by_key(&key, |entry| entry.key) {
+                return Ok(Some(block[index]));
             }
         }
         Ok(None)
@@ -92,14 +97,15 @@ impl Lsm {
     /// of those blocks.
     fn scan(&mut self, task: &mut Task, count: usize, accessed: &mut u32) -> Result<(), BlockAddr> {
         loop {
-            let from = task.next;
-            let mut upto = Key::MAX;
+            let from = task.resume_key;
+            let mut complete_through = Key::MAX;
             let mut batch: Vec<Entry> = Vec::new();
             for table in [Some(&self.memtable), self.frozen.as_deref()].into_iter().flatten() {
-                let before = batch.len();
+                let previous_len = batch.len();
                 batch.extend(table.entries.range(from..).take(SCAN_BATCH).map(|(_, entry)| *entry));
-                if batch.len() - before == SCAN_BATCH {
-                    upto = upto.min(batch.last().map_or(Key::MAX, |entry| entry.key));
+                if batch.len() - previous_len == SCAN_BATCH {
+                    complete_through =
+                        complete_through.min(batch.last().map_or(Key::MAX, |entry| entry.key));
                 }
             }
             let mut addrs = Vec::new();
@@ -109,7 +115,8 @@ impl Lsm {
                 let addr = table.block(from);
                 let next = table.index.get(addr.block as usize + 1);
                 let next = next.copied().or_else(|| run.get(index + 1).map(|next| next.first_key));
-                upto = upto.min(next.map_or(Key::MAX, |next| next.saturating_sub(1)));
+                complete_through =
+                    complete_through.min(next.map_or(Key::MAX, |next| next.saturating_sub(1)));
                 addrs.push(addr);
             }
             for addr in addrs {
@@ -117,15 +124,15 @@ impl Lsm {
                 *accessed += 1;
                 batch.extend(block.iter().filter(|entry| entry.key >= from));
             }
-            batch.retain(|entry| entry.key <= upto);
+            batch.retain(|entry| entry.key <= complete_through);
             sort_and_keep_newest(&mut batch);
-            task.found.extend(batch.iter().filter(|entry| entry.len.is_some()));
+            task.found.extend(batch.iter().filter(|entry| entry.value_len.is_some()));
             task.cost.blocks_accessed += core::mem::take(accessed);
-            if task.found.len() >= count || upto == Key::MAX {
+            if task.found.len() >= count || complete_through == Key::MAX {
                 task.found.truncate(count);
                 return Ok(());
             }
-            task.next = upto + 1;
+            task.resume_key = complete_through + 1;
             task.pinned.clear();
         }
     }

@@ -39,7 +39,7 @@ impl SsTable {
         file: u32,
         entries: &[Entry],
         config: &super::LsmConfig,
-        omit_tombstones: bool,
+        filter_omits_tombstones: bool,
     ) -> BuiltTable {
         let mut changes = Vec::new();
         let mut index = Vec::new();
@@ -48,7 +48,7 @@ impl SsTable {
             let mut bytes = 0;
             let fits = |entry: &&Entry| {
                 bytes += entry.bytes();
-                bytes <= u64::from(config.block)
+                bytes <= u64::from(config.block_bytes)
             };
             let count = rest.iter().take_while(fits).count().max(1);
             let (block, tail) = rest.split_at(count);
@@ -59,16 +59,16 @@ impl SsTable {
         }
         let filter_keys: Vec<Key> = entries
             .iter()
-            .filter(|entry| !omit_tombstones || entry.len.is_some())
+            .filter(|entry| !filter_omits_tombstones || entry.value_len.is_some())
             .map(|entry| entry.key)
             .collect();
         let table = Rc::new(Self {
             file,
             first_key: entries.first().map_or(0, |entry| entry.key),
             last_key: entries.last().map_or(0, |entry| entry.key),
-            filter: BloomFilter::new(filter_keys.into_iter(), config.filter),
+            filter: BloomFilter::new(filter_keys.into_iter(), config.bloom_bits_per_key),
             entries: entries.len() as u32,
-            tombstones: entries.iter().filter(|entry| entry.len.is_none()).count() as u32,
+            tombstones: entries.iter().filter(|entry| entry.value_len.is_none()).count() as u32,
             bytes: entry::bytes(entries),
             index,
         });
@@ -105,7 +105,7 @@ pub struct Manifest {
     /// Recovery uses the highest number.
     pub number: u32,
     /// Recovery replays the WAL from this segment.
-    pub log: u32,
+    pub first_wal_segment: u32,
     /// Upper bound on the sequence numbers in the tables.
     pub seq: u32,
     /// Footer addresses by level and run, newest run first.

@@ -22,31 +22,31 @@ enum WriteOutcome {
 }
 
 /// A key may hold its last acknowledged write or a pending one.
-struct Allowed {
+struct AllowedValues {
     acked: BTreeMap<Key, Entry>,
     pending: Vec<StorageOp>,
 }
 
-impl Allowed {
+impl AllowedValues {
     fn permits(&self, key: Key, found: Option<Entry>) -> bool {
-        let acked = self.acked.get(&key).filter(|entry| entry.len.is_some()).copied();
-        let later = self.pending.iter().any(|op| match (op, found) {
-            (StorageOp::Put(other, len), Some(found)) => {
+        let acked = self.acked.get(&key).filter(|entry| entry.value_len.is_some()).copied();
+        let matches_pending = self.pending.iter().any(|op| match (op, found) {
+            (StorageOp::Put { key: other, value_len: len }, Some(found)) => {
                 *other == key
-                    && found.len == Some(*len)
+                    && found.value_len == Some(*len)
                     && self.acked.get(&key).is_none_or(|acked| acked.seq < found.seq)
             }
             (StorageOp::Delete(other), None) => *other == key,
             _ => false,
         });
-        found == acked || later
+        found == acked || matches_pending
     }
 }
 
 fn crash_image(driver: &Driver, outcome: impl Fn(usize) -> WriteOutcome) -> Files {
     let mut files = driver.durable.clone();
-    for (at, change) in driver.in_flight.iter().flatten().enumerate() {
-        match outcome(at) {
+    for (index, change) in driver.in_flight.iter().flatten().enumerate() {
+        match outcome(index) {
             WriteOutcome::Applied => files.apply(change.clone()),
             WriteOutcome::Torn => files.apply(FileChange::torn(change.clone())),
             WriteOutcome::Lost => {}
@@ -56,11 +56,11 @@ fn crash_image(driver: &Driver, outcome: impl Fn(usize) -> WriteOutcome) -> File
 }
 
 /// Recovers from `files` and validates every key.
-fn check(
+fn recover_and_check(
     config: EngineConfig,
     bugs: StorageBugs,
     files: Files,
-    allowed: &Allowed,
+    allowed: &AllowedValues,
 ) -> Result<Driver, String> {
     let mut rng = Rng::derive(9, 9);
     let mut driver = Driver::open(config, bugs, files);
@@ -75,8 +75,8 @@ fn check(
         }
         recovered.extend(found.map(|entry| (key, entry)));
     }
-    let all = StorageResponse::Scanned(recovered.values().copied().collect());
-    if driver.execute(StorageOp::Scan(0, KEYS), &mut rng) != all {
+    let expected_scan = StorageResponse::Scanned(recovered.values().copied().collect());
+    if driver.execute(StorageOp::Scan { start: 0, limit: KEYS }, &mut rng) != expected_scan {
         return Err(String::from("the scan disagrees with the point reads"));
     }
     driver.acked = recovered;
@@ -84,7 +84,7 @@ fn check(
 }
 
 /// Crashes after every step of a random workload. Returns the crash count and the first violation.
-fn crashes(
+fn run_crash_test(
     config: EngineConfig,
     bugs: StorageBugs,
     seed: u64,
@@ -102,38 +102,40 @@ fn crashes(
             _ => drop(driver.complete_read(&mut rng)),
         }
         let pending = driver.pending.values().copied().collect();
-        let allowed = Allowed { acked: driver.acked.clone(), pending };
+        let allowed = AllowedValues { acked: driver.acked.clone(), pending };
         let changes = driver.in_flight.iter().flatten().count();
         let bits = rng.next_u64();
         let mut images: Vec<Files> = Vec::from([crash_image(&driver, |_| WriteOutcome::Lost)]);
-        for this in 0..changes {
+        for target in 0..changes {
             // Three images: the target write is torn after an intact prefix, is the only one lost,
             // or is the only one applied.
-            images.push(crash_image(&driver, |at| match at.cmp(&this) {
+            images.push(crash_image(&driver, |index| match index.cmp(&target) {
                 std::cmp::Ordering::Less => WriteOutcome::Applied,
                 std::cmp::Ordering::Equal => WriteOutcome::Torn,
                 std::cmp::Ordering::Greater => WriteOutcome::Lost,
             }));
-            images.push(crash_image(&driver, |at| {
-                if at == this { WriteOutcome::Lost } else { WriteOutcome::Applied }
+            images.push(crash_image(&driver, |index| {
+                if index == target { WriteOutcome::Lost } else { WriteOutcome::Applied }
             }));
-            images.push(crash_image(&driver, |at| {
-                if at == this { WriteOutcome::Applied } else { WriteOutcome::Lost }
+            images.push(crash_image(&driver, |index| {
+                if index == target { WriteOutcome::Applied } else { WriteOutcome::Lost }
             }));
         }
         // One more image with a random outcome per write, drawn from two bits each.
-        images.push(crash_image(&driver, |at| {
+        images.push(crash_image(&driver, |index| {
             [WriteOutcome::Applied, WriteOutcome::Torn, WriteOutcome::Lost]
-                [(bits >> (at % 31 * 2) & 3) as usize % 3]
+                [(bits >> (index % 31 * 2) & 3) as usize % 3]
         }));
-        for (number, files) in images.into_iter().enumerate() {
+        for (image_index, files) in images.into_iter().enumerate() {
             count += 1;
-            let recovered = match check(config, bugs, files, &allowed) {
+            let recovered = match recover_and_check(config, bugs, files, &allowed) {
                 Ok(driver) => driver,
-                Err(error) => return (count, Some(format!("step {step}, image {number}: {error}"))),
+                Err(error) => {
+                    return (count, Some(format!("step {step}, image {image_index}: {error}")));
+                }
             };
             // Continue after recovery and crash again.
-            if number % 5 == step as usize % 5 {
+            if image_index % 5 == step as usize % 5 {
                 let mut driver = recovered;
                 let mut rng = Rng::derive(seed, u64::from(count));
                 for _ in 0..12 {
@@ -145,14 +147,15 @@ fn crashes(
                     }
                 }
                 let pending = driver.pending.values().copied().collect();
-                let allowed = Allowed { acked: driver.acked.clone(), pending };
-                let half = crash_image(&driver, |at| {
-                    if at % 2 == 0 { WriteOutcome::Applied } else { WriteOutcome::Lost }
+                let allowed = AllowedValues { acked: driver.acked.clone(), pending };
+                let alternating = crash_image(&driver, |index| {
+                    if index % 2 == 0 { WriteOutcome::Applied } else { WriteOutcome::Lost }
                 });
-                for files in [crash_image(&driver, |_| WriteOutcome::Lost), half] {
+                for files in [crash_image(&driver, |_| WriteOutcome::Lost), alternating] {
                     count += 1;
-                    if let Err(error) = check(config, bugs, files, &allowed) {
-                        let error = format!("step {step}, image {number}, second crash: {error}");
+                    if let Err(error) = recover_and_check(config, bugs, files, &allowed) {
+                        let error =
+                            format!("step {step}, image {image_index}, second crash: {error}");
                         return (count, Some(error));
                     }
                 }
@@ -166,7 +169,7 @@ fn crashes(
 fn acked_writes_survive_any_crash() {
     for (name, config) in configs() {
         for seed in 0..2 {
-            let (count, error) = crashes(config, NO_BUGS, seed, 600);
+            let (count, error) = run_crash_test(config, NO_BUGS, seed, 600);
             assert_eq!(error, None, "{name}, seed {seed}, after {count} crashes");
             assert!(count > 3_000, "{name}: {count} crashes");
         }
@@ -221,18 +224,18 @@ fn terminates_on_corrupt_disk() {
 fn detects_planted_durability_bugs() {
     let [levelled, tiered, btree] = configs().map(|(_, config)| config);
     let early_ack = StorageBugs { early_ack: true, ..NO_BUGS };
-    let early_cut = StorageBugs { early_wal_truncation: true, ..NO_BUGS };
+    let early_truncation = StorageBugs { early_wal_truncation: true, ..NO_BUGS };
     let early_manifest = StorageBugs { early_manifest: true, ..NO_BUGS };
     let no_journal = StorageBugs { no_journal: true, ..NO_BUGS };
     for (config, bugs) in [
         (levelled, early_ack),
         (btree, early_ack),
-        (tiered, early_cut),
-        (btree, early_cut),
+        (tiered, early_truncation),
+        (btree, early_truncation),
         (levelled, early_manifest),
         (btree, no_journal),
     ] {
-        let (_, error) = crashes(config, bugs, 1, 1_200);
+        let (_, error) = run_crash_test(config, bugs, 1, 1_200);
         assert!(error.is_some(), "{bugs:?} was not detected");
     }
 }

@@ -21,7 +21,7 @@ pub(super) struct Driver {
     pub(super) pending: BTreeMap<u32, StorageOp>,
     /// The last acknowledged write of each key.
     pub(super) acked: BTreeMap<Key, Entry>,
-    next: u32,
+    next_op_id: u32,
     pub(super) responses: Vec<(u32, StorageResponse)>,
     pub(super) events: Vec<BackgroundEvent>,
 }
@@ -37,7 +37,7 @@ impl Driver {
             reads: Vec::new(),
             pending: BTreeMap::new(),
             acked: BTreeMap::new(),
-            next: 0,
+            next_op_id: 0,
             responses: Vec::new(),
             events: Vec::new(),
         }
@@ -50,19 +50,19 @@ impl Driver {
         }
         self.reads.extend(out.reads);
         self.events.extend(out.events);
-        for (op_id, answer, _) in out.responses {
+        for (op_id, response, _) in out.responses {
             assert!(self.pending.remove(&op_id).is_some(), "duplicate or unsolicited response");
-            if let StorageResponse::Written(entry) = answer {
-                let before = self.acked.insert(entry.key, entry);
-                assert!(before.is_none_or(|before| before.seq < entry.seq));
+            if let StorageResponse::Written(entry) = response {
+                let previous = self.acked.insert(entry.key, entry);
+                assert!(previous.is_none_or(|previous| previous.seq < entry.seq));
             }
-            self.responses.push((op_id, answer));
+            self.responses.push((op_id, response));
         }
     }
 
     pub(super) fn submit(&mut self, op: StorageOp) -> u32 {
-        let (op_id, mut out) = (self.next, EngineOutput::default());
-        self.next += 1;
+        let (op_id, mut out) = (self.next_op_id, EngineOutput::default());
+        self.next_op_id += 1;
         self.pending.insert(op_id, op);
         self.engine.submit(op_id, op, &mut out);
         self.handle_output(out);
@@ -90,24 +90,24 @@ impl Driver {
     }
 
     pub(super) fn run_until_idle(&mut self, rng: &mut Rng) {
-        let mut left = 100_000;
-        while left > 0 && (self.complete_read(rng) || self.complete_write()) {
-            left -= 1;
+        let mut steps_left = 100_000;
+        while steps_left > 0 && (self.complete_read(rng) || self.complete_write()) {
+            steps_left -= 1;
         }
-        assert!(left > 0, "the engine did not become idle");
+        assert!(steps_left > 0, "the engine did not become idle");
         assert!(self.pending.is_empty(), "operations never completed: {:?}", self.pending);
     }
 
     pub(super) fn execute(&mut self, op: StorageOp, rng: &mut Rng) -> StorageResponse {
         let op_id = self.submit(op);
-        let mut left = 100_000;
+        let mut steps_left = 100_000;
         loop {
-            if let Some(at) = self.responses.iter().position(|(of, _)| *of == op_id) {
-                return self.responses.swap_remove(at).1;
+            if let Some(index) = self.responses.iter().position(|(id, _)| *id == op_id) {
+                return self.responses.swap_remove(index).1;
             }
-            left -= 1;
+            steps_left -= 1;
             assert!(
-                left > 0 && (self.complete_read(rng) || self.complete_write()),
+                steps_left > 0 && (self.complete_read(rng) || self.complete_write()),
                 "{op:?} did not complete"
             );
         }

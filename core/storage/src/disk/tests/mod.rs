@@ -12,14 +12,14 @@ pub(crate) fn configs() -> [(&'static str, EngineConfig); 3] {
     let lsm = |compaction| {
         EngineConfig::Lsm(lsm::LsmConfig {
             compaction,
-            memtable: 400,
+            memtable_bytes: 400,
             fanout: 3,
-            filter: 10,
-            block: 120,
-            cache: 600,
+            bloom_bits_per_key: 10,
+            block_bytes: 120,
+            cache_bytes: 600,
         })
     };
-    let btree = btree::BtreeConfig { page: 256, cache: 2_048, log: 1_500 };
+    let btree = btree::BtreeConfig { page_bytes: 256, cache_bytes: 2_048, max_wal_bytes: 1_500 };
     [
         ("levelled", lsm(lsm::CompactionStyle::Levelled)),
         ("tiered", lsm(lsm::CompactionStyle::Tiered)),

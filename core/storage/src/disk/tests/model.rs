@@ -13,10 +13,10 @@ use std::vec::Vec;
 pub(super) fn random_op(rng: &mut Rng, keys: u64) -> StorageOp {
     let key = rng.below(keys) as Key;
     match rng.below(10) {
-        0..5 => StorageOp::Put(key, rng.below(40) as u32),
+        0..5 => StorageOp::Put { key, value_len: rng.below(40) as u32 },
         5..7 => StorageOp::Delete(key),
         7..9 => StorageOp::Get(key),
-        _ => StorageOp::Scan(key, rng.below(12) as u32),
+        _ => StorageOp::Scan { start: key, limit: rng.below(12) as u32 },
     }
 }
 
@@ -31,23 +31,24 @@ fn run_workload(
     let mut driver = Driver::open(config, bugs, Files::default());
     for step in 0..2_500 {
         let op = random_op(&mut rng, keys);
-        let live = |entry: &&Entry| entry.len.is_some();
+        let live = |entry: &&Entry| entry.value_len.is_some();
         let expected = match op {
             StorageOp::Get(key) => {
                 StorageResponse::Found(driver.acked.get(&key).filter(live).copied())
             }
-            StorageOp::Scan(key, count) => {
+            StorageOp::Scan { start: key, limit: count } => {
                 let all = driver.acked.range(key..).map(|(_, entry)| entry);
                 StorageResponse::Scanned(all.filter(live).take(count as usize).copied().collect())
             }
-            StorageOp::Put(..) | StorageOp::Delete(_) => {
+            StorageOp::Put { .. } | StorageOp::Delete(_) => {
                 driver.execute(op, &mut rng);
                 continue;
             }
         };
-        let answer = driver.execute(op, &mut rng);
-        if answer != expected {
-            let mismatch = format!("step {step}, {op:?}: expected {expected:?}, found {answer:?}");
+        let response = driver.execute(op, &mut rng);
+        if response != expected {
+            let mismatch =
+                format!("step {step}, {op:?}: expected {expected:?}, found {response:?}");
             return (Some(mismatch), driver.events);
         }
     }
@@ -59,17 +60,22 @@ fn run_workload(
 fn sequential_ops_match_model() {
     for (name, config) in configs() {
         for seed in 0..6 {
-            let (mismatch, work) =
+            let (mismatch, events) =
                 run_workload(config, NO_BUGS, seed, [20, 60, 300][seed as usize % 3]);
             assert_eq!(mismatch, None, "{name}, seed {seed}");
-            let deep = |work: &BackgroundEvent| match (config, work) {
-                (EngineConfig::Lsm(_), BackgroundEvent::Compacted(from, _)) => *from > 0,
-                (EngineConfig::Btree(_), BackgroundEvent::Checkpointed(pages)) => *pages > 1,
+            let is_nontrivial = |event: &BackgroundEvent| match (config, event) {
+                (EngineConfig::Lsm(_), BackgroundEvent::Compacted { source_level, .. }) => {
+                    *source_level > 0
+                }
+                (EngineConfig::Btree(_), BackgroundEvent::Checkpointed { pages }) => *pages > 1,
                 _ => false,
             };
-            let times = work.iter().filter(|event| deep(event)).count();
+            let nontrivial_jobs = events.iter().filter(|event| is_nontrivial(event)).count();
             // The largest key space must exercise compaction below L0 or multi-page checkpoints.
-            assert!(seed % 3 < 2 || times > 5, "{name}, seed {seed}: only {times} nontrivial jobs");
+            assert!(
+                seed % 3 < 2 || nontrivial_jobs > 5,
+                "{name}, seed {seed}: only {nontrivial_jobs} nontrivial jobs"
+            );
         }
     }
 }
@@ -77,11 +83,11 @@ fn sequential_ops_match_model() {
 #[test]
 fn detects_planted_read_bugs() {
     let [levelled, tiered, _] = configs().map(|(_, config)| config);
-    let blind_filter = StorageBugs { filter_omits_tombstones: true, ..NO_BUGS };
+    let filter_omits_tombstones = StorageBugs { filter_omits_tombstones: true, ..NO_BUGS };
     let early_drop = StorageBugs { early_tombstone_drop: true, ..NO_BUGS };
     for (config, bugs) in [levelled, tiered]
         .into_iter()
-        .flat_map(|config| [(config, blind_filter), (config, early_drop)])
+        .flat_map(|config| [(config, filter_omits_tombstones), (config, early_drop)])
     {
         let found = (0..6).any(|seed| run_workload(config, bugs, seed, 300).0.is_some());
         assert!(found, "{config:?} with {bugs:?}");
@@ -89,35 +95,38 @@ fn detects_planted_read_bugs() {
 }
 
 #[test]
-fn reads_among_writes_see_what_was_acknowledged_or_later() {
+fn concurrent_reads_are_never_stale() {
     for (name, config) in configs() {
         for seed in 0..6 {
             let mut rng = Rng::derive(seed, 2);
             let mut driver = Driver::open(config, NO_BUGS, Files::default());
-            let mut floors: Vec<(u32, Option<Entry>)> = Vec::new();
+            let mut pending_gets: Vec<(u32, Option<Entry>)> = Vec::new();
             for _ in 0..6_000 {
                 match rng.below(4) {
                     0 if driver.pending.len() < 12 => {
                         let op = random_op(&mut rng, 80);
-                        let floor = driver.acked.get(&op.key()).copied();
+                        let acked_at_start = driver.acked.get(&op.key()).copied();
                         let op_id = driver.submit(op);
                         if let StorageOp::Get(_) = op {
-                            floors.push((op_id, floor));
+                            pending_gets.push((op_id, acked_at_start));
                         }
                     }
                     1 => drop(driver.complete_write()),
                     _ => drop(driver.complete_read(&mut rng)),
                 }
-                for (op_id, answer) in std::mem::take(&mut driver.responses) {
-                    let Some(at) = floors.iter().position(|(of, _)| *of == op_id) else {
+                for (op_id, response) in std::mem::take(&mut driver.responses) {
+                    let Some(index) = pending_gets.iter().position(|(id, _)| *id == op_id) else {
                         continue;
                     };
-                    let (_, floor) = floors.swap_remove(at);
-                    let StorageResponse::Found(found) = answer else {
+                    let (_, acked_at_start) = pending_gets.swap_remove(index);
+                    let StorageResponse::Found(found) = response else {
                         panic!("expected a `Found` response to a get")
                     };
-                    if let (Some(floor), Some(found)) = (floor, found) {
-                        assert!(found.seq >= floor.seq, "{name} {seed}: {found:?} is older than {floor:?}");
+                    if let (Some(acked_at_start), Some(found)) = (acked_at_start, found) {
+                        assert!(
+                            found.seq >= acked_at_start.seq,
+                            "{name} {seed}: {found:?} is older than {acked_at_start:?}"
+                        );
                     }
                 }
             }

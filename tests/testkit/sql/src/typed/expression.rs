@@ -49,13 +49,18 @@ impl StatementGenerator {
                 ("timestamptz", "'2024-02-29'; '2024-02-29 02:00+02'; '2024-02-29T23:30:00-0330'")
             }
         };
-        let value = if self.chance(10) { "NULL".into() } else { self.expand(values, ty, &[], 0) };
+        let value =
+            if self.percent_chance(10) { "NULL".into() } else { self.expand(values, ty, &[], 0) };
         // NULL and quoted literals need a cast to have a type.
         if value.starts_with(['N', '\'']) { format!("{value}::{type_name}") } else { value }
     }
 
     pub(super) fn column(&mut self, ty: ExprType, scope: &Scope) -> String {
-        let candidates: Vec<_> = scope.iter().filter(|(_, column_type)| *column_type == ty).map(|(name, _)| name).collect();
+        let candidates: Vec<_> = scope
+            .iter()
+            .filter(|(_, column_type)| *column_type == ty)
+            .map(|(name, _)| name)
+            .collect();
         if candidates.is_empty() { self.literal(ty) } else { self.choose(&candidates).clone() }
     }
 
@@ -67,10 +72,10 @@ impl StatementGenerator {
         scope: &Scope,
         depth: u32,
     ) -> String {
-        let mut pieces = self.choose(&templates.split("; ").collect::<Vec<_>>()).split('$');
-        let mut text = pieces.next().unwrap_or_default().to_owned();
-        for piece in pieces {
-            text += &match &piece[..1] {
+        let mut segments = self.choose(&templates.split("; ").collect::<Vec<_>>()).split('$');
+        let mut text = segments.next().unwrap_or_default().to_owned();
+        for segment in segments {
+            text += &match &segment[..1] {
                 "i" => self.expression(ExprType::Integer, scope, depth),
                 "n" => self.expression(ExprType::Numeric, scope, depth),
                 "t" => self.expression(ExprType::Text, scope, depth),
@@ -82,7 +87,7 @@ impl StatementGenerator {
                 "o" => self.choose(&["=", "<>", "<", "<=", ">", ">="]).into(),
                 _ => self.expression(ty, scope, depth),
             };
-            text += &piece[1..];
+            text += &segment[1..];
         }
         text
     }
@@ -100,17 +105,18 @@ impl StatementGenerator {
     pub(super) fn condition(&mut self, scope: &Scope, depth: u32) -> String {
         let (ty, not) = (self.random_type(), self.choose(&["", "NOT "]));
         // Only base tables have the key column `k`. Their qualifiers replace `@` in templates.
-        let tables: Vec<&str> = scope.iter().filter_map(|(name, _)| name.strip_suffix('k')).collect();
+        let qualifiers: Vec<&str> =
+            scope.iter().filter_map(|(name, _)| name.strip_suffix('k')).collect();
         match self.rng.below(if depth == 0 { 9 } else { 13 }) {
-            0 if !tables.is_empty() => {
-                self.choose(&PARTIAL_INDEX_PREDICATES).replace('@', self.choose(&tables))
+            0 if !qualifiers.is_empty() => {
+                self.choose(&PARTIAL_INDEX_PREDICATES).replace('@', self.choose(&qualifiers))
             }
             // Predicates that exercise shard pruning on composite keys.
-            1 | 2 if !tables.is_empty() => {
+            1 | 2 if !qualifiers.is_empty() => {
                 let templates = "@a = $l AND @b $o $l; @b IN ($l, $l) AND @a $o $l; @a IN ($l, $l) AND @b = $l AND @s $o 'a'; \
                     @a IS NULL AND @b BETWEEN $l AND $l; (@a = $l OR @a = $l) AND (@b = $l OR @b IS NULL)";
                 self.expand(templates, ExprType::Integer, scope, 0)
-                    .replace('@', self.choose(&tables))
+                    .replace('@', self.choose(&qualifiers))
             }
             9 => format!(
                 "{} {not}IN ({})",
@@ -119,7 +125,7 @@ impl StatementGenerator {
             ),
             10 => format!("{not}EXISTS ({})", self.select(&[ty], scope, depth - 1)),
             11 | 12 => {
-                let (source, source_columns) = self.source(&[], depth - 1);
+                let (source, source_columns) = self.table_source(&[], depth - 1);
                 format!(
                     "{not}EXISTS (SELECT 1 FROM {source} WHERE {})",
                     self.join_condition(scope, &source_columns)

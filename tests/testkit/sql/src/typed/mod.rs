@@ -77,7 +77,7 @@ impl StatementGenerator {
         list[self.rng.below(list.len() as u64) as usize].clone()
     }
 
-    fn chance(&mut self, percent: u64) -> bool {
+    fn percent_chance(&mut self, percent: u64) -> bool {
         self.rng.below(100) < percent
     }
 

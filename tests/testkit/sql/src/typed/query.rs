@@ -17,31 +17,34 @@ impl StatementGenerator {
 
     fn query(&mut self, types: &[ExprType], outer: &Scope, depth: u32) -> GeneratedQuery {
         let mut sql = self.select(types, outer, depth);
-        while self.chance(15) {
-            let (operator, all) = (
+        while self.percent_chance(15) {
+            let (operator, quantifier) = (
                 self.choose(&["UNION", "UNION", "EXCEPT", "INTERSECT"]),
                 self.choose(&["", " ALL"]),
             );
-            sql += &format!(" {operator}{all} {}", self.select(types, outer, depth.min(1)));
+            sql += &format!(" {operator}{quantifier} {}", self.select(types, outer, depth.min(1)));
         }
-        let is_ordered = self.chance(35);
+        let is_ordered = self.percent_chance(35);
         if is_ordered {
-            let key = |at| format!("{at}{}", self.choose(&["", " DESC", " NULLS FIRST"]));
-            sql +=
-                &format!(" ORDER BY {}", (1..=types.len()).map(key).collect::<Vec<_>>().join(", "));
+            let sort_key =
+                |position| format!("{position}{}", self.choose(&["", " DESC", " NULLS FIRST"]));
+            sql += &format!(
+                " ORDER BY {}",
+                (1..=types.len()).map(sort_key).collect::<Vec<_>>().join(", ")
+            );
             sql += self.choose(&["", " LIMIT 1", " LIMIT 5", " LIMIT 3 OFFSET 2", " OFFSET 1"]);
         }
         GeneratedQuery { sql, is_ordered }
     }
 
     /// A base or derived table, and its columns.
-    pub(super) fn source(
+    pub(super) fn table_source(
         &mut self,
         lateral_scope: &Scope,
         depth: u32,
     ) -> (String, Vec<(String, ExprType)>) {
         let alias = self.alias();
-        if depth == 0 || self.chance(75) {
+        if depth == 0 || self.percent_chance(75) {
             return (format!("{} AS {alias}", self.choose(&TABLES)), columns(&alias));
         }
         let types = [ExprType::Integer, ExprType::Integer, self.random_type()];
@@ -54,9 +57,9 @@ impl StatementGenerator {
 
     /// An equijoin condition, sometimes with a residual predicate.
     pub(super) fn join_condition(&mut self, left: &Scope, right: &Scope) -> String {
-        let mut source =
+        let mut choose_alias =
             |scope: &Scope| self.choose(scope).0.split('.').next().unwrap_or_default().to_owned();
-        let (lhs, rhs) = (source(left), source(right));
+        let (lhs, rhs) = (choose_alias(left), choose_alias(right));
         let ty = self.random_type();
         let equality = match self.rng.below(6) {
             0 | 1 => format!("{lhs}.a = {rhs}.a AND {rhs}.b = {lhs}.b"),
@@ -64,7 +67,7 @@ impl StatementGenerator {
             3 => format!("{lhs}.a = {rhs}.a"),
             _ => format!("{} = {}", self.column(ty, left), self.column(ty, right)),
         };
-        if self.chance(25) {
+        if self.percent_chance(25) {
             format!("{equality} AND {}", self.condition(&[left, right].concat(), 0))
         } else {
             equality
@@ -87,38 +90,38 @@ impl StatementGenerator {
     }
 
     pub(super) fn select(&mut self, types: &[ExprType], outer: &Scope, depth: u32) -> String {
-        let (mut from, mut local_scope) = self.source(&[], depth);
+        let (mut from, mut local_scope) = self.table_source(&[], depth);
         for _ in 0..self.rng.below(u64::from(depth) + 1) {
             let operator =
                 self.choose(&["INNER", "INNER", "INNER", "LEFT", "LEFT", "RIGHT", "FULL"]);
-            let is_lateral = matches!(operator, "INNER" | "LEFT") && self.chance(40);
+            let is_lateral = matches!(operator, "INNER" | "LEFT") && self.percent_chance(40);
             let (source, joined_columns) =
-                self.source(if is_lateral { &local_scope } else { &[] }, depth);
+                self.table_source(if is_lateral { &local_scope } else { &[] }, depth);
             from += &format!(
                 " {operator} JOIN {source} ON {}",
                 self.join_condition(&local_scope, &joined_columns)
             );
             local_scope.extend(joined_columns);
         }
-        let all = [&local_scope, outer].concat();
-        if !outer.is_empty() && self.chance(50) {
+        let full_scope = [&local_scope, outer].concat();
+        if !outer.is_empty() && self.percent_chance(50) {
             from += &format!(" WHERE {}", self.join_condition(outer, &local_scope));
-        } else if self.chance(65) {
-            from += &format!(" WHERE {}", self.condition(&all, depth));
+        } else if self.percent_chance(65) {
+            from += &format!(" WHERE {}", self.condition(&full_scope, depth));
         }
-        let is_grouped = self.chance(30);
+        let is_grouped = self.percent_chance(30);
         let keys: Vec<_> = (0..self.rng.below(4)).map(|_| self.choose(&local_scope)).collect();
         let item = |ty: &ExprType| match is_grouped {
-            true if !keys.is_empty() && self.chance(40) => self.column(*ty, &keys),
+            true if !keys.is_empty() && self.percent_chance(40) => self.column(*ty, &keys),
             true => self.aggregate(*ty, &local_scope, false),
-            false if self.chance(10) => {
+            false if self.percent_chance(10) => {
                 let call = self.aggregate(*ty, &local_scope, true);
                 format!(
                     "{call} OVER ({})",
                     self.expand(WINDOWS, ExprType::Integer, &local_scope, 0)
                 )
             }
-            false => self.expression(*ty, &all, depth),
+            false => self.expression(*ty, &full_scope, depth),
         };
         let items = types.iter().map(item).collect::<Vec<_>>().join(", ");
         if is_grouped && !keys.is_empty() {
@@ -128,6 +131,9 @@ impl StatementGenerator {
             );
             from += self.choose(&["", "", " HAVING count(*) > 1"]);
         }
-        format!("SELECT {}{items} FROM {from}", if self.chance(15) { "DISTINCT " } else { "" })
+        format!(
+            "SELECT {}{items} FROM {from}",
+            if self.percent_chance(15) { "DISTINCT " } else { "" }
+        )
     }
 }

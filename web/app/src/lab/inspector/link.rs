@@ -10,11 +10,11 @@ use shardlab_ui::views::row::Rows;
 #[component]
 pub fn LinkPanel(player: Player, from: String, to: String) -> impl IntoView {
     let title = format!("{from} → {to}");
-    let (a, b) = (from.clone(), to.clone());
+    let (from_name, to_name) = (from.clone(), to.clone());
     let rows = player.watch_snapshot(move |snapshot| {
         let id =
             |name: &str| snapshot.nodes.iter().find(|node| node.name == name).map(|node| node.id);
-        let (Some(from), Some(to)) = (id(&a), id(&b)) else { return Vec::new() };
+        let (Some(from), Some(to)) = (id(&from_name), id(&to_name)) else { return Vec::new() };
         let mut rows = Vec::new();
         if let Some(stream) =
             snapshot.streams.iter().find(|stream| stream.from == from && stream.to == to)
@@ -27,7 +27,7 @@ pub fn LinkPanel(player: Player, from: String, to: String) -> impl IntoView {
         let in_flight = snapshot
             .in_flight
             .iter()
-            .filter(|flight| flight.from == from && flight.to == to)
+            .filter(|message| message.from == from && message.to == to)
             .count();
         rows.push(("Messages in flight".to_owned(), in_flight.to_string()));
         rows

@@ -16,7 +16,7 @@ pub fn MessagePanel(
     seq: u32,
 ) -> impl IntoView {
     let message = player.watch_snapshot(move |snapshot| {
-        let flight = snapshot.in_flight.iter().find(|flight| flight.seq == seq)?.clone();
+        let in_flight = snapshot.in_flight.iter().find(|in_flight| in_flight.seq == seq)?.clone();
         let name = |id| {
             snapshot
                 .nodes
@@ -25,22 +25,22 @@ pub fn MessagePanel(
                 .map(|node| node.name.clone())
                 .unwrap_or_default()
         };
-        Some((name(flight.from), name(flight.to), flight))
+        Some((name(in_flight.from), name(in_flight.to), in_flight))
     });
     let rows = Memo::new(move |_| {
-        message.get().map_or_else(Vec::new, |(from, to, flight)| {
+        message.get().map_or_else(Vec::new, |(from, to, in_flight)| {
             vec![
                 ("From".to_owned(), from),
                 ("To".to_owned(), to),
-                ("Size".to_owned(), unit::bytes(f64::from(flight.bytes))),
-                ("Sent at".to_owned(), unit::clock(flight.sent_at.0)),
-                ("Arrives at".to_owned(), unit::clock(flight.due.0)),
+                ("Size".to_owned(), unit::bytes(f64::from(in_flight.bytes))),
+                ("Sent at".to_owned(), unit::clock(in_flight.sent_at.0)),
+                ("Arrives at".to_owned(), unit::clock(in_flight.due.0)),
             ]
         })
     });
     let actions = Memo::new(move |_| {
-        message.get().map_or_else(Vec::new, |(from, to, flight)| {
-            let target = format!("{from} -> {to} {}", flight.number);
+        message.get().map_or_else(Vec::new, |(from, to, in_flight)| {
+            let target = format!("{from} -> {to} {}", in_flight.number);
             let mut actions = vec![
                 action("Drop", "cross", format!("drop {target}")),
                 action("Delay", "slow", format!("delay {target} by 10ms")),
@@ -66,12 +66,12 @@ pub fn MessagePanel(
     });
     let endpoints = Memo::new(move |_| {
         message.with(|message| {
-            message
-                .as_ref()
-                .map(|(from, to, it)| (from.clone(), to.clone(), it.sent_at.0, it.due.0))
+            message.as_ref().map(|(from, to, in_flight)| {
+                (from.clone(), to.clone(), in_flight.sent_at.0, in_flight.due.0)
+            })
         })
     });
-    let kills = move || {
+    let crash_controls = move || {
         let (from, to, sent_at, arrives_at) = endpoints.get()?;
         Some(
             view! { {crash_buttons(player, &from, sent_at, "sending")}{crash_buttons(player, &to, arrives_at, "delivery")} },
@@ -92,7 +92,7 @@ pub fn MessagePanel(
             </header>
             <p class="mono flight-says">{description}</p>
             <Actions player=player actions=actions />
-            {kills}
+            {crash_controls}
             <Rows rows=rows />
             <CausalChain player=player seq=seq />
         </article>

@@ -54,10 +54,10 @@ fn ItemPanel(player: Player, item: SelectedItem) -> impl IntoView {
         return EitherOf5::A(panel);
     }
     match item {
-        SelectedItem::Node(name) | SelectedItem::LogEntry(name, _) => {
+        SelectedItem::Node(name) | SelectedItem::LogEntry { node: name, .. } => {
             EitherOf5::B(view! { <node::NodePanel player=player name=name /> })
         }
-        SelectedItem::Link(from, to) => {
+        SelectedItem::Link { from, to } => {
             EitherOf5::C(view! { <link::LinkPanel player=player from=from to=to /> })
         }
         SelectedItem::Message(seq) => {
@@ -79,8 +79,8 @@ fn event_panel(player: Player, seq: u32, event: Option<EventView>) -> impl IntoV
     let stale_read_events = player.read(|session| session.explain_event(seq));
     let arrival = event
         .as_ref()
-        .filter(|it| matches!(it.category, EventCategory::Delivered | EventCategory::Lost));
-    let sent = player.read(|session| session.event(arrival?.cause?));
+        .filter(|event| matches!(event.category, EventCategory::Delivered | EventCategory::Lost));
+    let send_event = player.read(|session| session.event(arrival?.cause?));
     view! {
         <article class="panel-part" data-role="event-panel">
             <h3>{format!("Event {seq}")}</h3>
@@ -93,8 +93,8 @@ fn event_panel(player: Player, seq: u32, event: Option<EventView>) -> impl IntoV
                     <div class="chain"><EventList player=player events=stale_read_events /></div>
                 </div>
             })}
-            {event.as_ref().filter(|it| matches!(it.category, EventCategory::Sent(_) | EventCategory::Delivered | EventCategory::WriteCompleted)).map(|it| crash_buttons(player, &it.node_name, it.at.0, "this event"))}
-            {sent.filter(|it| matches!(it.category, EventCategory::Sent(_))).map(|it| crash_buttons(player, &it.node_name, it.at.0, "sending"))}
+            {event.as_ref().filter(|event| matches!(event.category, EventCategory::Sent(_) | EventCategory::Delivered | EventCategory::WriteCompleted)).map(|event| crash_buttons(player, &event.node_name, event.at.0, "this event"))}
+            {send_event.filter(|event| matches!(event.category, EventCategory::Sent(_))).map(|event| crash_buttons(player, &event.node_name, event.at.0, "sending"))}
             <EventList player=player events=Vec::from_iter(event.clone()) />
             <CausalChain player=player seq=seq />
         </article>

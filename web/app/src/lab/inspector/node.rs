@@ -16,39 +16,42 @@ const MAX_RECENT_EVENTS: usize = 6;
 #[component]
 pub fn NodePanel(player: Player, name: String) -> impl IntoView {
     let node_name = name.clone();
-    let current = player.watch_snapshot(move |snapshot| {
+    let node_snapshot = player.watch_snapshot(move |snapshot| {
         snapshot.nodes.iter().find(|node| node.name == node_name).cloned()
     });
-    let metric_rows =
-        Memo::new(move |_| current.with(|current| current.as_ref().map(rows).unwrap_or_default()));
+    let metric_rows = Memo::new(move |_| {
+        node_snapshot.with(|node_snapshot| node_snapshot.as_ref().map(rows).unwrap_or_default())
+    });
     let state_rows = Memo::new(move |_| {
-        current.with(|current| current.as_ref().map(|node| node.state.clone()).unwrap_or_default())
+        node_snapshot.with(|node_snapshot| {
+            node_snapshot.as_ref().map(|node| node.state.clone()).unwrap_or_default()
+        })
     });
     let details = Memo::new(move |_| {
-        current.with(|current| {
+        node_snapshot.with(|node_snapshot| {
             player
                 .labs
                 .views
                 .iter()
-                .find_map(|lab_ui| (lab_ui.node_details)(player, current.as_ref()?))
+                .find_map(|lab_ui| (lab_ui.node_details)(player, node_snapshot.as_ref()?))
         })
     });
     let actions = Memo::new(move |_| {
-        let Some(node) = current.get() else { return Vec::new() };
-        let mut list = node_actions(&node);
-        list.extend(details.get().into_iter().flat_map(|details| details.actions));
+        let Some(node) = node_snapshot.get() else { return Vec::new() };
+        let mut actions = node_actions(&node);
+        actions.extend(details.get().into_iter().flat_map(|details| details.actions));
         let stores_data = matches!(node.role, Role::Storage | Role::Replica);
         if stores_data && player.snapshot.with(|snapshot| !snapshot.partitions.is_empty()) {
-            list.push(action("Heal", "restart", "heal".to_owned()));
+            actions.push(action("Heal", "restart", "heal".to_owned()));
         }
-        list
+        actions
     });
     let state = Memo::new(move |_| {
         let lab_state = details.with(|details| details.as_ref().map(|details| details.state));
         lab_state
             .or_else(|| {
-                current.with(|current| {
-                    current
+                node_snapshot.with(|node_snapshot| {
+                    node_snapshot
                         .as_ref()
                         .map(|node| (display::status_class(node), display::status_label(node)))
                 })
@@ -56,9 +59,9 @@ pub fn NodePanel(player: Player, name: String) -> impl IntoView {
             .unwrap_or(("rest", "not present at this time"))
     });
     let show_causes = RwSignal::new(false);
-    let recent = Memo::new(move |_| {
+    let recent_events = Memo::new(move |_| {
         player.throttled_revision.track();
-        let id = current.with(|current| current.as_ref().map(|node| node.id));
+        let id = node_snapshot.with(|node_snapshot| node_snapshot.as_ref().map(|node| node.id));
         id.map_or_else(Vec::new, |id| {
             player.read(|session| {
                 let end = session.seq_after(Time(session.now().0));
@@ -71,8 +74,10 @@ pub fn NodePanel(player: Player, name: String) -> impl IntoView {
             })
         })
     });
-    let explained = Memo::new(move |_| {
-        recent.with(|recent| event_to_explain(recent)).filter(|_| show_causes.get())
+    let explained_seq = Memo::new(move |_| {
+        recent_events
+            .with(|recent_events| event_to_explain(recent_events))
+            .filter(|_| show_causes.get())
     });
     view! {
         <article class="panel-part" data-role="node-panel" data-node=name.clone()>
@@ -86,13 +91,13 @@ pub fn NodePanel(player: Player, name: String) -> impl IntoView {
                 <h4>"Local state"</h4>
                 <Rows rows=state_rows />
             </Show>
-            <Show when=move || !recent.with(Vec::is_empty)>
+            <Show when=move || !recent_events.with(Vec::is_empty)>
                 <h4>"Recent events"</h4>
-                <EventList player=player events=recent />
+                <EventList player=player events=recent_events />
                 <button type="button" class="link" data-role="why" on:click=move |_| show_causes.update(|show_causes| *show_causes = !*show_causes)>
                     {move || if show_causes.get() { "Hide causes" } else { "Show causes of the latest event" }}
                 </button>
-                {move || explained.get().map(|seq| view! { <CausalChain player=player seq=seq /> })}
+                {move || explained_seq.get().map(|seq| view! { <CausalChain player=player seq=seq /> })}
             </Show>
         </article>
     }
@@ -124,7 +129,7 @@ fn rows(node: &NodeSnapshot) -> Vec<(String, String)> {
     }
     if let Some(queue) = node.queue {
         add("Queued messages", unit::count(f64::from(queue)));
-        add("Utilization", unit::percent(f64::from(node.busy) / 1e6));
+        add("Utilization", unit::percent(f64::from(node.utilization) / 1e6));
     }
     if !node.fault_labels.is_empty() {
         add("Active faults", node.fault_labels.join(", "));

@@ -26,18 +26,18 @@ pub struct Capture {
 impl Capture {
     /// Mounts a card's small stage at a representative time, or else the full stage at time zero.
     #[must_use]
-    pub fn mount(labs: &'static Labs, parent: HtmlElement, scenario: &str, card: bool) -> Self {
+    pub fn mount(labs: &'static Labs, parent: HtmlElement, scenario: &str, is_card: bool) -> Self {
         let owner = Owner::new();
         let (player, mounted) = owner.with(|| {
             provide_context(labs);
             let player = Player::open(labs, scenario);
-            player.change(|session| {
+            player.mutate(|session| {
                 // Unlike the player's own session, this one never yields or halts on slow events.
                 *session = Session::open(labs.engines, scenario);
                 while !session.compute(EVENTS_PER_STEP) {}
-                session.seek(if card { card_time(labs, session) } else { Time::ZERO });
+                session.seek(if is_card { card_time(labs, session) } else { Time::ZERO });
             });
-            let stage = move || view! { <Stage player=player small=card /> };
+            let stage = move || view! { <Stage player=player thumbnail=is_card /> };
             (player, leptos::mount::mount_to(parent, stage))
         });
         Self { player, _mounted: Box::new(mounted), _owner: owner }
@@ -74,17 +74,18 @@ fn card_time(labs: &Labs, session: &Session) -> Time {
 }
 
 fn card_verdict(session: &Session) -> Option<CardVerdict> {
-    let all = session.verdicts();
-    let mut measured = all.iter().filter(|verdict| !verdict.measured.is_empty());
+    let all_verdicts = session.verdicts();
+    let mut measured = all_verdicts.iter().filter(|verdict| !verdict.measured.is_empty());
     // An expected violation is the point of its scenario, so it takes precedence.
-    let caught = measured.clone().find(|verdict| verdict.outcome() == Outcome::Caught);
-    let verdict = caught.or_else(|| measured.next())?;
+    let expected_violation =
+        measured.clone().find(|verdict| verdict.outcome() == Outcome::ExpectedViolation);
+    let verdict = expected_violation.or_else(|| measured.next())?;
     let (class, sign, _) = verdicts::outcome_style(verdict.outcome());
     Some(CardVerdict {
         class: class.to_owned(),
         sign: sign.to_owned(),
         measured: verdict.measured.clone(),
         expectation: verdict.text.clone(),
-        summary: verdicts::summary(&all, session.truncated().is_some()),
+        summary: verdicts::summary(&all_verdicts, session.truncated().is_some()),
     })
 }

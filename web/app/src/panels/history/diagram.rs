@@ -23,11 +23,11 @@ const MAX_UNSCROLLED_BARS: usize = 8;
 
 pub(super) fn history_diagram(
     state: HistoryState,
-    story: Memo<Option<HistoryReport>>,
+    report: Memo<Option<HistoryReport>>,
 ) -> impl IntoView {
     let node = NodeRef::<html::Div>::new();
     let size = use_element_size(node);
-    let bars = Memo::new(move |_| story.get().map(|story| story.bars).unwrap_or_default());
+    let bars = Memo::new(move |_| report.get().map(|report| report.bars).unwrap_or_default());
     let layout = Memo::new(move |_| {
         let bars = bars.read();
         let preferred_width = (bars.len() as f64 * WIDTH_PER_BAR).min(MAX_WIDTH);
@@ -75,8 +75,9 @@ pub(super) fn history_diagram(
 fn faults(state: HistoryState, layout: Memo<HistoryLayout>) -> impl IntoView {
     state.player.lanes.with(|lanes| {
         layout.with(|layout| {
-            let inside = lanes.faults.iter().filter(|fault| layout.scale.contains(fault.at.0));
-            inside
+            let visible_faults =
+                lanes.faults.iter().filter(|fault| layout.scale.contains(fault.at.0));
+            visible_faults
                 .map(|fault| {
                     let x = format_px(LABEL_WIDTH + layout.scale.x(fault.at.0));
                     view! {
@@ -109,11 +110,13 @@ fn operation_bar(
             class += name;
         }
     }
-    let sign = if bar.culprit { "✗ " } else { "" };
-    let words = truncate(&format!("{sign}{}", bar.label), geometry.max_chars);
-    let sentence = match (bar.culprit, bar.order, bar.to) {
+    let symbol = if bar.culprit { "✗ " } else { "" };
+    let label = truncate(&format!("{symbol}{}", bar.label), geometry.max_chars);
+    let description = match (bar.culprit, bar.order, bar.to) {
         (true, ..) => format!("{}: {}, cannot be linearized", bar.client, bar.label),
-        (_, Some(number), _) => format!("{}: {}, position {number} in the linearization", bar.client, bar.label),
+        (_, Some(position), _) => {
+            format!("{}: {}, position {position} in the linearization", bar.client, bar.label)
+        }
         (_, None, None) => format!("{}: {}, never returned", bar.client, bar.label),
         _ => format!("{}: {}", bar.client, bar.label),
     };
@@ -141,16 +144,16 @@ fn operation_bar(
     };
     let (for_focus, for_click) = (bar.clone(), bar.clone());
     view! {
-        <g class=class use:focusable role="button" aria-label=sentence.clone() data-role="operation"
+        <g class=class use:focusable role="button" aria-label=description.clone() data-role="operation"
             on:focus=move |_| state.focused.set(Some(for_focus.clone()))
             on:click=move |_| state.focused.set(Some(for_click.clone()))
             on:keydown=move_focus
         >
-            <title>{sentence.clone()}</title>
+            <title>{description.clone()}</title>
             <rect class="operation-reach" x=format_px(x) y=format_px(y - 14.0) width=format_px(width.max(24.0)) height="34"></rect>
             <path class="operation-bar" d=path></path>
             <text class="operation-words" x=format_px(if geometry.align_end { end } else { x }) y=format_px(y - 5.0)
-                text-anchor=geometry.align_end.then_some("end")>{words}</text>
+                text-anchor=geometry.align_end.then_some("end")>{label}</text>
             {bar.culprit.then(|| view! {
                 <path class="operation-cross" d="M-5 -5L5 5M5 -5L-5 5" transform=format!("translate({},{})", format_px(x + width / 2.0), format_px(y + BAR_HEIGHT / 2.0))></path>
             })}
@@ -161,7 +164,7 @@ fn operation_bar(
 /// The operation's position in the linearization. Hidden from screen readers, since the bar's label
 /// includes it.
 fn linearization_point(geometry: &BarLayout, bar: &OperationBar) -> Option<impl IntoView + use<>> {
-    let (point, number) = geometry.point.zip(bar.order)?;
+    let (point, position) = geometry.point.zip(bar.order)?;
     let middle = format!(
         "translate({},{})",
         format_px(LABEL_WIDTH + point),
@@ -170,7 +173,7 @@ fn linearization_point(geometry: &BarLayout, bar: &OperationBar) -> Option<impl 
     Some(view! {
         <g class="operation-number" aria-hidden="true" transform=middle>
             <circle r=format_px(POINT_RADIUS)></circle>
-            <text y="3.5" text-anchor="middle">{number.to_string()}</text>
+            <text y="3.5" text-anchor="middle">{position.to_string()}</text>
         </g>
     })
 }

@@ -16,12 +16,12 @@ const MAX_FILE_BYTES: f64 = 64_000_000.0;
 pub(super) struct Import {
     /// Empty while the run's own history is shown.
     pub(super) name: RwSignal<String>,
-    pub(super) story: RwSignal<Option<HistoryReport>>,
+    pub(super) report: RwSignal<Option<HistoryReport>>,
     /// Operations checked and operations in total.
     pub(super) progress: RwSignal<(u32, u32)>,
     /// Set once the check has finished.
     pub(super) elapsed_ms: RwSignal<Option<f64>>,
-    invalid: RwSignal<Option<ImportError>>,
+    input_error: RwSignal<Option<ImportError>>,
     /// Incremented on close, so that a file read that finishes later is ignored.
     generation: StoredValue<u32>,
     worker: Worker,
@@ -33,10 +33,10 @@ impl Import {
         self.worker.reset();
         self.generation.update_value(|generation| *generation += 1);
         self.name.set(String::new());
-        self.story.set(None);
+        self.report.set(None);
         self.progress.set((0, 0));
         self.elapsed_ms.set(None);
-        self.invalid.set(None);
+        self.input_error.set(None);
     }
 
     pub(super) fn is_open(self) -> bool {
@@ -48,7 +48,7 @@ impl Import {
     }
 
     pub(super) fn error(self) -> Option<ImportError> {
-        self.invalid.get().or_else(|| Some(file_error(self.worker.error()?.to_string())))
+        self.input_error.get().or_else(|| Some(file_error(self.worker.error()?.to_string())))
     }
 
     pub(super) fn open_file(self, file: File) {
@@ -87,17 +87,17 @@ impl Import {
         self.worker.start(job, move |response| match response {
             HistoryResponse::Invalid(error) => self.reject(error),
             HistoryResponse::Progress { done, total } => self.progress.set((done, total)),
-            HistoryResponse::Checked { story, elapsed_ms } => {
-                self.story.set(Some(story));
+            HistoryResponse::Checked { report, elapsed_ms } => {
+                self.report.set(Some(report));
                 self.elapsed_ms.set(Some(elapsed_ms));
             }
-            HistoryResponse::Selected(story) => self.story.set(Some(story)),
+            HistoryResponse::Selected(report) => self.report.set(Some(report)),
         });
     }
 
     fn reject(self, error: ImportError) {
         self.worker.stop();
-        self.invalid.set(Some(error));
+        self.input_error.set(Some(error));
     }
 }
 

@@ -56,7 +56,7 @@ impl HistoryState {
 
 #[component]
 pub fn HistoryView(player: Player) -> impl IntoView {
-    player.change_untracked(Session::request_history_check);
+    player.mutate_untracked(Session::request_history_check);
     player.request_frames();
     let open_import = use_context::<OpenHistoryImport>()
         .is_some_and(|request| std::mem::take(&mut *request.0.write()));
@@ -71,10 +71,10 @@ pub fn HistoryView(player: Player) -> impl IntoView {
     };
     let clusters = player.watch_run(|session| {
         let scenario = session.scenario();
-        let named = |at: usize| {
-            (at, scenario.clusters.get(at).map_or_else(String::new, |it| it.name.clone()))
+        let with_name = |index: usize| {
+            (index, scenario.clusters.get(index).map_or_else(String::new, |it| it.name.clone()))
         };
-        session.clusters_with_history().into_iter().map(named).collect::<Vec<_>>()
+        session.clusters_with_history().into_iter().map(with_name).collect::<Vec<_>>()
     });
     Effect::new(move || {
         // Fall back to the first cluster that has a history.
@@ -82,15 +82,15 @@ pub fn HistoryView(player: Player) -> impl IntoView {
             let current = state.cluster.get_untracked();
             clusters
                 .iter()
-                .any(|(at, _)| *at == current)
+                .any(|(index, _)| *index == current)
                 .then_some(current)
                 .or(clusters.first().map(|it| it.0))
         });
         state.cluster.set(first.unwrap_or(0));
     });
-    let shown = Memo::new(move |_| {
+    let report = Memo::new(move |_| {
         if state.is_imported() {
-            return state.import.story.get();
+            return state.import.report.get();
         }
         if state.importing.get() {
             return None;
@@ -132,17 +132,17 @@ pub fn HistoryView(player: Player) -> impl IntoView {
                 </div>
             </Show>
             {move || state.import.error().map(import_error)}
-            {move || shown.with(|shown| shown.as_ref().map(|history| verdict_header(state, history)))}
+            {move || report.with(|report| report.as_ref().map(|history| verdict_header(state, history)))}
             <Show when=move || clusters.with(|all| all.len() > 1) && !state.is_imported()>
                 <div class="switch history-clusters" role="group" aria-label="Cluster">
-                    {move || clusters.get().into_iter().map(|(at, name)| view! {
-                        <button type="button" aria-pressed=move || (state.cluster.get() == at).to_string()
-                            on:click=move |_| { state.cluster.set(at); state.select(None, true); }>{name}</button>
+                    {move || clusters.get().into_iter().map(|(index, name)| view! {
+                        <button type="button" aria-pressed=move || (state.cluster.get() == index).to_string()
+                            on:click=move |_| { state.cluster.set(index); state.select(None, true); }>{name}</button>
                     }).collect_view()}
                 </div>
             </Show>
-            <Show when=move || shown.with(Option::is_some)>{untrack(|| history_diagram(state, shown))}</Show>
-            <Show when=move || shown.with(Option::is_none) && !state.is_imported() && !state.importing.get()>
+            <Show when=move || report.with(Option::is_some)>{untrack(|| history_diagram(state, report))}</Show>
+            <Show when=move || report.with(Option::is_none) && !state.is_imported() && !state.importing.get()>
                 <p class="quiet history-empty" data-role="history-empty">{move || if is_checked.get() {
                     "This run has no client operations. Add a statement such as “traffic” or \
                      “c1: put \"x\" 1”, or import a history."
@@ -152,8 +152,8 @@ pub fn HistoryView(player: Player) -> impl IntoView {
             </Show>
             <div class="history-detail" aria-live="polite" data-role="history-detail">
                 {move || {
-                    let joined = shown.with(|history| history.as_ref().is_some_and(|history| history.joined_keys > 1));
-                    state.focused.get().map(|bar| detail(state, &bar, joined))
+                    let is_multi_key = report.with(|history| history.as_ref().is_some_and(|history| history.joined_keys > 1));
+                    state.focused.get().map(|bar| detail(state, &bar, is_multi_key))
                 }}
             </div>
             <ImportForm state=state />
@@ -172,35 +172,39 @@ fn import_error(ImportError { line, excerpt, message }: ImportError) -> impl Int
 
 /// The verdict, the key selector and the counterexample toggle.
 fn verdict_header(state: HistoryState, history: &HistoryReport) -> impl IntoView + use<> {
-    let (class, sign) = match history.holds {
+    let (class, symbol) = match history.holds {
         Some(true) => ("state good", "✓"),
         Some(false) => ("state fault", "✗"),
         None => ("state waiting", "?"),
     };
-    let drawn = history.bars.len() as u32;
+    let bar_count = history.bars.len() as u32;
     let is_counterexample = state.counterexample_only.get()
         && history.counterexample_len > 0
-        && drawn == history.counterexample_len;
+        && bar_count == history.counterexample_len;
     let count_label = match () {
         () if is_counterexample => format!(
-            "Counterexample: {drawn} of {} operations on {}",
+            "Counterexample: {bar_count} of {} operations on {}",
             unit::with_commas(history.key_operations.into()),
             history.key
         ),
-        () if drawn < history.key_operations => format!(
-            "Showing {drawn} of {} operations on {} (limit: {MAX_HISTORY_BARS})",
+        () if bar_count < history.key_operations => format!(
+            "Showing {bar_count} of {} operations on {} (limit: {MAX_HISTORY_BARS})",
             unit::with_commas(history.key_operations.into()),
             history.key
         ),
-        () => format!("All {drawn} operations on {}", history.key),
+        () => format!("All {bar_count} operations on {}", history.key),
     };
-    let together = if history.joined_keys > 1 { "These keys are checked together because batches span them. " } else { "" };
+    let multi_key_note = if history.joined_keys > 1 {
+        "These keys are checked together because batches span them. "
+    } else {
+        ""
+    };
     let key = history.key.clone();
     view! {
         <div class="history-head">
-            <p><span class=class data-role="history-verdict">{format!("{sign} {}", history.verdict)}</span>
+            <p><span class=class data-role="history-verdict">{format!("{symbol} {}", history.verdict)}</span>
                 " "<span data-role="history-reason">{history.reason.clone()}</span></p>
-            <p class="quiet" data-role="history-drawn">{format!("{count_label}. {together}{}.", totals_label(history))}</p>
+            <p class="quiet" data-role="history-drawn">{format!("{count_label}. {multi_key_note}{}.", totals_label(history))}</p>
             <div class="button-row">
                 {(history.busiest_keys.len() > 1).then(|| view! {
                     <label class="history-key">"Key "<select class="field" data-role="history-key"
@@ -231,12 +235,15 @@ fn totals_label(history: &HistoryReport) -> String {
 }
 
 /// An operation's invocation, response and resulting state.
-fn detail(state: HistoryState, bar: &OperationBar, joined: bool) -> impl IntoView + use<> {
-    let file = state.is_imported();
-    let format_time =
-        |at: u64, line: u32| if file { format!("line {line}") } else { unit::time(at as f64) };
+fn detail(state: HistoryState, bar: &OperationBar, is_multi_key: bool) -> impl IntoView + use<> {
+    let is_imported = state.is_imported();
+    let format_time = |time: u64, line: u32| {
+        if is_imported { format!("line {line}") } else { unit::time(time as f64) }
+    };
     let position = match bar.order {
-        Some(number) if joined => format!("position {number}; resulting state: {}", bar.state),
+        Some(number) if is_multi_key => {
+            format!("position {number}; resulting state: {}", bar.state)
+        }
         Some(number) => format!("position {number}; resulting value: {}", bar.state),
         None if bar.culprit => "cannot be linearized".to_owned(),
         None => "not part of the linearization".to_owned(),
@@ -250,7 +257,7 @@ fn detail(state: HistoryState, bar: &OperationBar, joined: bool) -> impl IntoVie
             <div><dt>"Response"</dt><dd>{bar.response.clone()}</dd></div>
             <div><dt>"Linearization"</dt><dd>{position}</dd></div>
         </dl>
-        {(!file).then(|| view! {
+        {(!is_imported).then(|| view! {
             <Button label="Show causes" class="small" data_role="history-why" on_press=move |()| state.player.select(SelectedItem::Event(seq), false) />
         })}
     }

@@ -47,15 +47,15 @@ fn highlight_lines(
     diagnostics: &[EditorDiagnostic],
 ) -> Vec<Arc<Line>> {
     let mut result = Vec::new();
-    let (mut start, mut at) = (0, 0);
+    let (mut start, mut first_span) = (0, 0);
     for (index, line) in text.split('\n').enumerate() {
         let end = start + line.len();
         let line_diagnostics: Vec<&EditorDiagnostic> =
             diagnostics.iter().filter(|it| it.line == index + 1).collect();
-        while spans.get(at).is_some_and(|it| it.end <= start) {
-            at += 1;
+        while spans.get(first_span).is_some_and(|it| it.end <= start) {
+            first_span += 1;
         }
-        let line_spans = spans[at..].iter().take_while(|it| it.start < end);
+        let line_spans = spans[first_span..].iter().take_while(|it| it.start < end);
         let line_spans: Vec<&HighlightSpan> = line_spans.collect();
         let span_edges = line_spans.iter().flat_map(|it| [it.start, it.end]);
         let diagnostic_edges = line_diagnostics.iter().flat_map(|it| [it.start, it.end]);
@@ -98,17 +98,17 @@ pub fn HighlightedText(
     let node = NodeRef::<html::Pre>::new();
     let highlighted = Memo::new(move |_| {
         let text = draft.get();
-        let marks = compute_highlights.run(text.clone());
-        diagnostics.with(|diagnostics| highlight_lines(&text, &marks, diagnostics))
+        let spans = compute_highlights.run(text.clone());
+        diagnostics.with(|diagnostics| highlight_lines(&text, &spans, diagnostics))
     });
     // Move the class directly, rather than have thousands of lines track `current`.
     Effect::new(move || {
         highlighted.with(|_| ());
-        let Some(print) = node.get() else { return };
+        let Some(pre_element) = node.get() else { return };
         let position = current_line.get().and_then(|line| u32::try_from(line.checked_sub(1)?).ok());
-        let element = position.and_then(|position| print.children().item(position));
-        if let Ok(Some(before)) = print.query_selector(".current") {
-            let _ = before.class_list().remove_1("current");
+        let element = position.and_then(|position| pre_element.children().item(position));
+        if let Ok(Some(previous)) = pre_element.query_selector(".current") {
+            let _ = previous.class_list().remove_1("current");
         }
         if let Some(element) = element {
             let _ = element.class_list().add_1("current");
@@ -116,7 +116,7 @@ pub fn HighlightedText(
     });
     view! {
         <pre class="editor-print" aria-hidden="true" node_ref=node>
-            <For each=move || numbered(highlighted.get()) key=Clone::clone let((line, _))>
+            <For each=move || with_occurrence_numbers(highlighted.get()) key=Clone::clone let((line, _))>
                 {render_line(&line)}
             </For>
         </pre>
@@ -124,7 +124,7 @@ pub fn HighlightedText(
 }
 
 /// Pairs each line with its occurrence number, so that identical lines have distinct keys.
-fn numbered(lines: Vec<Arc<Line>>) -> Vec<(Arc<Line>, usize)> {
+fn with_occurrence_numbers(lines: Vec<Arc<Line>>) -> Vec<(Arc<Line>, usize)> {
     let mut counts = HashMap::new();
     let number = |line: Arc<Line>| {
         let count = counts.entry(line.clone()).or_insert(0);
@@ -175,9 +175,9 @@ mod tests {
     #[test]
     fn attaches_diagnostic_to_its_line() {
         let message = "unknown keyword".to_owned();
-        let problem =
+        let diagnostic =
             EditorDiagnostic { line: 2, start: 6, end: 10, message, fix: None, is_warning: false };
-        let result = highlight_lines("at 1s\ncrsh n1\n", &[], &[problem]);
+        let result = highlight_lines("at 1s\ncrsh n1\n", &[], &[diagnostic]);
         assert_eq!(result.len(), 3);
         assert_eq!(
             result[1].segments[0],

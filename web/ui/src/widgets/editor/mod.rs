@@ -46,7 +46,7 @@ pub fn Editor(
     on_undo: Callback<bool>,
 ) -> impl IntoView {
     let draft = RwSignal::new(text.get_untracked());
-    let field = NodeRef::<html::Textarea>::new();
+    let textarea_ref = NodeRef::<html::Textarea>::new();
     let completions = RwSignal::new((Vec::<CompletionItem>::new(), 0_usize));
     let generation = StoredValue::new(0_u64);
     Effect::new(move || {
@@ -71,28 +71,33 @@ pub fn Editor(
         );
     };
     let caret = move || {
-        field.get_untracked().and_then(|area| area.selection_start().ok().flatten()).unwrap_or(0)
-            as usize
+        textarea_ref
+            .get_untracked()
+            .and_then(|textarea| textarea.selection_start().ok().flatten())
+            .unwrap_or(0) as usize
     };
     let size_error = RwSignal::new(None::<String>);
     let before_input = move |event: InputEvent| {
         let bytes = event.data().map_or(0, |content| content.len());
-        let too_many = bytes > max_bytes;
-        if too_many {
+        let too_large = bytes > max_bytes;
+        if too_large {
             event.prevent_default();
         } else if size_error.with_untracked(Option::is_none) {
             return;
         }
-        size_error.set(too_many.then(|| {
+        size_error.set(too_large.then(|| {
             let (size_kb, limit_kb) = (bytes.div_ceil(1024), max_bytes / 1024);
             format!("Cannot insert {size_kb} kB: a scenario is limited to {limit_kb} kB.")
         }));
     };
     let on_input = move |event: Event| {
         let value = event_target_value(&event);
-        let at = utf16_to_byte_offset(&value, caret());
-        let typed = value[..at].chars().next_back().is_some_and(char::is_alphanumeric);
-        completions.set((if typed { compute_completions.run((value.clone(), at)) } else { Vec::new() }, 0));
+        let offset = utf16_to_byte_offset(&value, caret());
+        let in_word = value[..offset].chars().next_back().is_some_and(char::is_alphanumeric);
+        completions.set((
+            if in_word { compute_completions.run((value.clone(), offset)) } else { Vec::new() },
+            0,
+        ));
         submit(value);
     };
     let accept = move |completion: CompletionItem| {
@@ -105,74 +110,75 @@ pub fn Editor(
         let position = u32::try_from(value[..start + completion.text.len()].encode_utf16().count())
             .unwrap_or(0);
         completions.set((Vec::new(), 0));
-        if let Some(area) = field.get_untracked() {
-            area.set_value(&value);
-            let _ = area.set_selection_range(position, position);
-            let _ = area.focus();
+        if let Some(textarea) = textarea_ref.get_untracked() {
+            textarea.set_value(&value);
+            let _ = textarea.set_selection_range(position, position);
+            let _ = textarea.focus();
         }
         submit(value);
     };
     let on_keydown = move |event: KeyboardEvent| {
         event.stop_propagation();
-        let (list, at) = completions.get_untracked();
-        let command = event.ctrl_key() || event.meta_key();
+        let (items, selected) = completions.get_untracked();
+        let ctrl_or_meta = event.ctrl_key() || event.meta_key();
         match event.key().as_str() {
-            "z" | "Z" if command => {
+            "z" | "Z" if ctrl_or_meta => {
                 event.prevent_default();
                 on_undo.run(!event.shift_key());
             }
-            "y" if command => {
+            "y" if ctrl_or_meta => {
                 event.prevent_default();
                 on_undo.run(false);
             }
-            " " if command => {
+            " " if ctrl_or_meta => {
                 event.prevent_default();
                 let value = draft.get_untracked();
                 let position = utf16_to_byte_offset(&value, caret());
                 completions.set((compute_completions.run((value, position)), 0));
             }
-            "ArrowDown" if !list.is_empty() => {
+            "ArrowDown" if !items.is_empty() => {
                 event.prevent_default();
-                completions.update(|completions| completions.1 = (at + 1) % list.len());
+                completions.update(|completions| completions.1 = (selected + 1) % items.len());
             }
-            "ArrowUp" if !list.is_empty() => {
+            "ArrowUp" if !items.is_empty() => {
                 event.prevent_default();
-                completions
-                    .update(|completions| completions.1 = (at + list.len() - 1) % list.len());
+                completions.update(|completions| {
+                    completions.1 = (selected + items.len() - 1) % items.len()
+                });
             }
-            "Enter" | "Tab" if !list.is_empty() => {
+            "Enter" | "Tab" if !items.is_empty() => {
                 event.prevent_default();
-                accept(list[at].clone());
+                accept(items[selected].clone());
             }
-            "Escape" if !list.is_empty() => completions.set((Vec::new(), 0)),
+            "Escape" if !items.is_empty() => completions.set((Vec::new(), 0)),
             "Escape" => {
-                if let Some(area) =
+                if let Some(textarea) =
                     event.target().and_then(|target| target.dyn_into::<web_sys::HtmlElement>().ok())
                 {
-                    let _ = area.blur();
+                    let _ = textarea.blur();
                 }
             }
             "ArrowLeft" | "ArrowRight" | "Home" | "End" => completions.set((Vec::new(), 0)),
             _ => {}
         }
     };
-    let position = Memo::new(move |_| {
+    let popup_anchor = Memo::new(move |_| {
         completions.with(|completions| {
             completions.0.first().map(|completion| line_and_column(&draft.get(), completion.start))
         })
     });
-    let jump = move |(start, end): (usize, usize)| {
-        let Some(area) = field.get_untracked() else { return };
+    let select_range = move |(start, end): (usize, usize)| {
+        let Some(textarea) = textarea_ref.get_untracked() else { return };
         let value = draft.get_untracked();
-        let units = |byte: usize| {
+        let to_utf16_offset = |byte: usize| {
             let byte = (0..=byte.min(value.len()))
                 .rev()
-                .find(|at| value.is_char_boundary(*at))
+                .find(|offset| value.is_char_boundary(*offset))
                 .unwrap_or(0);
             u32::try_from(value[..byte].encode_utf16().count()).unwrap_or(0)
         };
-        let _ = area.focus();
-        let _ = area.set_selection_range(units(start), units(end));
+        let _ = textarea.focus();
+        let _ = textarea.set_selection_range(to_utf16_offset(start), to_utf16_offset(end));
     };
     view! {
         <div class="editor" data-role="editor">
@@ -181,7 +187,7 @@ pub fn Editor(
                     <HighlightedText draft=draft compute_highlights=compute_highlights diagnostics=diagnostics current_line=current_line />
                     <textarea
                         class="editor-field"
-                        node_ref=field
+                        node_ref=textarea_ref
                         aria-label="Scenario text"
                         aria-describedby="editor-problems"
                         spellcheck="false"
@@ -196,7 +202,7 @@ pub fn Editor(
                             set_timeout(move || { completions.try_set((Vec::new(), 0)); }, Duration::from_millis(180));
                         }
                     ></textarea>
-                    <CompletionList completions=completions anchor=position on_accept=Callback::new(accept) />
+                    <CompletionList completions=completions anchor=popup_anchor on_accept=Callback::new(accept) />
                 </div>
             </div>
             <ul class="editor-problems" id="editor-problems" data-role="problems">
@@ -205,29 +211,29 @@ pub fn Editor(
                     diagnostics
                         .get()
                         .into_iter()
-                        .map(|problem| {
-                            let span = (problem.start, problem.end);
-                            let fix = problem.fix.clone();
-                            let apply_fix = move |word: String| {
-                                accept(CompletionItem { text: word, detail: String::new(), start: span.0, end: span.1 });
+                        .map(|diagnostic| {
+                            let span = (diagnostic.start, diagnostic.end);
+                            let fix = diagnostic.fix.clone();
+                            let apply_fix = move |replacement: String| {
+                                accept(CompletionItem { text: replacement, detail: String::new(), start: span.0, end: span.1 });
                             };
                             view! {
-                                <li class="editor-problem" data-line=problem.line>
-                                    <button type="button" class="editor-jump" on:click=move |_| jump(span)>
-                                        {format!("Line {}", problem.line)}
+                                <li class="editor-problem" data-line=diagnostic.line>
+                                    <button type="button" class="editor-jump" on:click=move |_| select_range(span)>
+                                        {format!("Line {}", diagnostic.line)}
                                     </button>
-                                    <span>{problem.message}</span>
+                                    <span>{diagnostic.message}</span>
                                     {fix
-                                        .map(|word| {
-                                            let shown = word.clone();
+                                        .map(|replacement| {
+                                            let label = replacement.clone();
                                             view! {
                                                 <button
                                                     type="button"
                                                     class="button small"
                                                     data-role="did-you-mean"
-                                                    on:click=move |_| apply_fix(word.clone())
+                                                    on:click=move |_| apply_fix(replacement.clone())
                                                 >
-                                                    {format!("Replace with “{shown}”")}
+                                                    {format!("Replace with “{label}”")}
                                                 </button>
                                             }
                                         })}
@@ -242,19 +248,20 @@ pub fn Editor(
 }
 
 fn utf16_to_byte_offset(text: &str, units: usize) -> usize {
-    let mut seen = 0;
+    let mut units_seen = 0;
     for (byte, ch) in text.char_indices() {
-        if seen >= units {
+        if units_seen >= units {
             return byte;
         }
-        seen += ch.len_utf16();
+        units_seen += ch.len_utf16();
     }
     text.len()
 }
 
 /// Both results are zero-based.
 fn line_and_column(text: &str, byte: usize) -> (usize, usize) {
-    let byte = (0..=byte.min(text.len())).rev().find(|at| text.is_char_boundary(*at)).unwrap_or(0);
+    let byte =
+        (0..=byte.min(text.len())).rev().find(|offset| text.is_char_boundary(*offset)).unwrap_or(0);
     let before = &text[..byte];
     let line = before.matches('\n').count();
     (line, before.rsplit('\n').next().unwrap_or("").chars().count())

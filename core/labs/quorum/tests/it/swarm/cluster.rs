@@ -27,18 +27,18 @@ pub(super) const CLIENTS: u32 = 3;
 /// Counts that show whether a run exercised each mechanism.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Coverage {
-    pub(super) reads: u64,
-    pub(super) losses: u64,
+    pub(super) checked_reads: u64,
+    pub(super) lost_copies: u64,
     pub(super) reconverged: u64,
-    pub(super) deletes: u64,
+    pub(super) reads_after_delete: u64,
     pub(super) siblings: u64,
-    pub(super) repairs: u64,
+    pub(super) read_repairs: u64,
     pub(super) hints: u64,
     pub(super) hints_delivered: u64,
     pub(super) tree_diffs: u64,
     pub(super) tombstones_purged: u64,
     pub(super) quorum_failures: u64,
-    pub(super) wiped: u64,
+    pub(super) disk_wipes: u64,
     /// `LOCAL_QUORUM` reads required to observe the last write.
     pub(super) local_reads: u64,
     /// Injections per kind of extra fault.
@@ -56,7 +56,7 @@ pub(super) struct SwarmRun {
     pub(super) regions: u32,
     pub(super) has_extra_faults: bool,
     pub(super) may_lose_disk: bool,
-    pub(super) value: u32,
+    pub(super) last_value_stamp: u32,
 }
 
 impl SwarmRun {
@@ -82,14 +82,15 @@ impl SwarmRun {
             ..Spec::default()
         };
         let links = LinkProfile {
-            loss: 5_000,
-            duplicate: 5_000,
-            reorder: 10_000,
+            loss_ppm: 5_000,
+            duplicate_ppm: 5_000,
+            reorder_ppm: 10_000,
             ..LinkProfile::default()
         };
-        let site = |node: u32| NodeLocation { region: node % regions, rack: 0 };
-        let members: Vec<(NodeId, Rc<str>, NodeLocation)> =
-            (0..nodes).map(|node| (NodeId(node), format!("n{node}").into(), site(node))).collect();
+        let location = |node: u32| NodeLocation { region: node % regions, rack: 0 };
+        let members: Vec<(NodeId, Rc<str>, NodeLocation)> = (0..nodes)
+            .map(|node| (NodeId(node), format!("n{node}").into(), location(node)))
+            .collect();
         let layout = Rc::new(Layout::new(&members, spec.replicas as usize));
         let mut world = World::new(seed, links);
         let config = Rc::new(spec.node_config(layout.clone(), bugs));
@@ -97,7 +98,7 @@ impl SwarmRun {
             world.add(u64::from(node), Config::Node(config.clone()), DiskProfile::default());
         }
         for client in 0..CLIENTS {
-            let start = QuorumRouterConfig {
+            let router_config = QuorumRouterConfig {
                 layout: layout.clone(),
                 lww: spec.lww,
                 sloppy: spec.sloppy,
@@ -106,8 +107,7 @@ impl SwarmRun {
                 write_quorum: spec.write_quorum(),
             };
             let (timeout, deadline) = (Duration::millis(150), Duration::millis(800));
-            let config =
-                Rc::new(ClientConfig::new((timeout, deadline), start));
+            let config = Rc::new(ClientConfig::new((timeout, deadline), router_config));
             world.add(100 + u64::from(client), Config::Client(config), DiskProfile::default());
         }
         let (checker, coverage) = (QuorumChecker::default(), Coverage::default());
@@ -122,15 +122,15 @@ impl SwarmRun {
             regions,
             has_extra_faults,
             may_lose_disk,
-            value: 0,
+            last_value_stamp: 0,
         };
         for node in 0..nodes + CLIENTS {
-            run.apply(|world, out| world.start(NodeId(node), out));
+            run.with_world(|world, out| world.start(NodeId(node), out));
         }
         run
     }
 
-    pub(super) fn apply(
+    pub(super) fn with_world(
         &mut self,
         action: impl FnOnce(&mut World<Process>, &mut Vec<Event<Process>>),
     ) {
@@ -142,7 +142,7 @@ impl SwarmRun {
             self.checker.observe(event.node, event.at, event.seq, traced);
             match traced {
                 QuorumEvent::Siblings { .. } => self.coverage.siblings += 1,
-                QuorumEvent::ReadRepair { .. } => self.coverage.repairs += 1,
+                QuorumEvent::ReadRepair { .. } => self.coverage.read_repairs += 1,
                 QuorumEvent::HintStored { .. } => self.coverage.hints += 1,
                 QuorumEvent::HintDelivered { .. } => self.coverage.hints_delivered += 1,
                 QuorumEvent::TreesCompared { differing_leaves: 1.., .. } => {
@@ -155,9 +155,9 @@ impl SwarmRun {
         }
     }
 
-    pub(super) fn run(&mut self, duration: Duration) {
+    pub(super) fn run_for(&mut self, duration: Duration) {
         let until = self.world.now() + duration;
-        self.apply(|world, out| {
+        self.with_world(|world, out| {
             while world.next_due().is_some_and(|due| due <= until) {
                 world.step(out);
             }
@@ -181,13 +181,13 @@ impl SwarmRun {
         let request = match self.rng.below(8) {
             0..=3 => Request::Get(key, level),
             4..=6 => {
-                self.value += 1;
-                let value = Value::Filler { stamp: self.value, bytes: 8 };
+                self.last_value_stamp += 1;
+                let value = Value::Filler { stamp: self.last_value_stamp, bytes: 8 };
                 Request::Put(key, Box::new(value), level)
             }
             _ => Request::Put(key, Box::new(Value::Tombstone), level),
         };
-        self.apply(|world, out| {
+        self.with_world(|world, out| {
             world.request(client, request, out);
         });
     }
@@ -198,47 +198,47 @@ impl SwarmRun {
             return;
         }
         match self.rng.below(24) {
-            0 => self.apply(|world, out| world.crash(node, out)),
+            0 => self.with_world(|world, out| world.crash(node, out)),
             1 | 2 => self.start(node),
-            3 => self.apply(|world, out| world.pause(node, out)),
-            4 | 5 => self.apply(|world, out| world.resume(node, out)),
+            3 => self.with_world(|world, out| world.pause(node, out)),
+            4 | 5 => self.with_world(|world, out| world.resume(node, out)),
             6 => {
-                let alone = Vec::from([node]);
+                let isolated = Vec::from([node]);
                 let one_way = self.rng.bernoulli(300_000);
                 let partition = NetworkPartition {
-                    left: NodeSelector::Only(alone.clone()),
-                    right: NodeSelector::AllExcept(alone),
+                    left: NodeSelector::Only(isolated.clone()),
+                    right: NodeSelector::AllExcept(isolated),
                     one_way,
                 };
-                self.apply(|world, out| world.partition(partition, out));
+                self.with_world(|world, out| world.partition(partition, out));
             }
-            7 | 8 => self.apply(World::heal),
+            7 | 8 => self.with_world(World::heal),
             9 if self.may_lose_disk => {
                 // A write may be on only W disks, so lose at most one.
                 self.may_lose_disk = false;
-                self.coverage.wiped += 1;
-                self.apply(|world, out| world.wipe(node, out));
+                self.coverage.disk_wipes += 1;
+                self.with_world(|world, out| world.wipe(node, out));
                 self.start(node);
             }
             10 => {
                 // An outage longer than the tombstone grace period.
-                self.apply(|world, out| world.crash(node, out));
+                self.with_world(|world, out| world.crash(node, out));
                 for _ in 0..8 {
                     self.submit_random_op();
-                    self.run(Duration::millis(400));
+                    self.run_for(Duration::millis(400));
                 }
                 self.start(node);
             }
             _ => self.submit_random_op(),
         }
-        let wait = [20, 200, 500][self.rng.below(3) as usize];
-        let wait = 1 + self.rng.below(wait);
-        self.run(Duration::millis(wait));
+        let delay_ms = [20, 200, 500][self.rng.below(3) as usize];
+        let delay_ms = 1 + self.rng.below(delay_ms);
+        self.run_for(Duration::millis(delay_ms));
     }
 
     pub(super) fn start(&mut self, node: NodeId) {
         if self.world.power(node) == PowerState::Down {
-            self.apply(|world, out| world.start(node, out));
+            self.with_world(|world, out| world.start(node, out));
         }
     }
 
@@ -248,25 +248,27 @@ impl SwarmRun {
         for _ in 0..STEPS {
             run.step();
         }
-        run.apply(World::heal);
-        let drifts = if run.has_extra_faults { run.nodes + CLIENTS } else { 0 };
-        for node in (0..drifts).map(NodeId) {
-            run.apply(|world, out| world.drift(node, 0, out));
+        run.with_world(World::heal);
+        let clocks_to_reset = if run.has_extra_faults { run.nodes + CLIENTS } else { 0 };
+        for node in (0..clocks_to_reset).map(NodeId) {
+            run.with_world(|world, out| world.drift(node, 0, out));
         }
         for node in (0..run.nodes).map(NodeId) {
-            run.apply(|world, out| world.resume(node, out));
+            run.with_world(|world, out| world.resume(node, out));
             run.start(node);
         }
-        run.run(Duration::seconds(8));
+        run.run_for(Duration::seconds(8));
         for _ in 0..12 {
             run.submit_random_op();
-            run.run(Duration::millis(900));
+            run.run_for(Duration::millis(900));
         }
-        run.run(Duration::seconds(6));
-        let tested = run.checker.coverage();
-        (run.coverage.reads, run.coverage.losses) = (tested.reads, tested.losses);
-        run.coverage.local_reads = tested.local_reads;
-        (run.coverage.reconverged, run.coverage.deletes) = (tested.reconverged, tested.deletes);
+        run.run_for(Duration::seconds(6));
+        let checker_coverage = run.checker.coverage();
+        (run.coverage.checked_reads, run.coverage.lost_copies) =
+            (checker_coverage.checked_reads, checker_coverage.lost_copies);
+        run.coverage.local_reads = checker_coverage.local_reads;
+        (run.coverage.reconverged, run.coverage.reads_after_delete) =
+            (checker_coverage.reconverged, checker_coverage.reads_after_delete);
         run
     }
 

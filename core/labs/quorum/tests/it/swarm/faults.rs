@@ -46,22 +46,22 @@ impl SwarmRun {
     fn change_all_links(&mut self, change: LinkChange) {
         let all = || NodeSelector::AllExcept(Vec::new());
         let rule = LinkRule { from: all(), to: all(), change };
-        self.apply(|world, out| world.add_rule(rule, out));
+        self.with_world(|world, out| world.add_rule(rule, out));
     }
 
-    fn disk(&mut self, node: NodeId, disk: DiskProfile) {
-        self.apply(|world, out| world.set_disk(node, disk, out));
+    fn set_disk(&mut self, node: NodeId, set_disk: DiskProfile) {
+        self.with_world(|world, out| world.set_disk(node, set_disk, out));
     }
 
     fn crash_and_restart(&mut self, node: NodeId, while_down: impl FnOnce(&mut Self)) {
-        self.apply(|world, out| world.crash(node, out));
+        self.with_world(|world, out| world.crash(node, out));
         while_down(self);
         self.start(node);
     }
 
-    fn run_op_for(&mut self, millis: u64) {
+    fn submit_op_and_run_ms(&mut self, millis: u64) {
         self.submit_random_op();
-        self.run(Duration::millis(millis));
+        self.run_for(Duration::millis(millis));
     }
 
     pub(super) fn inject_extra_fault(&mut self, node: NodeId) {
@@ -71,58 +71,58 @@ impl SwarmRun {
         match kind {
             ExtraFault::TornWrite => {
                 // Tear or partially apply the pending disk writes.
-                self.apply(|world, out| world.enable_torn_writes(node, out));
+                self.with_world(|world, out| world.enable_torn_writes(node, out));
                 self.submit_random_op();
-                let wait = self.rng.below(4_000);
-                self.run(Duration::micros(wait));
-                self.crash_and_restart(node, |run| run.run(Duration::millis(50)));
+                let delay_micros = self.rng.below(4_000);
+                self.run_for(Duration::micros(delay_micros));
+                self.crash_and_restart(node, |run| run.run_for(Duration::millis(50)));
             }
             ExtraFault::FullDisk => {
-                self.disk(node, DiskProfile { capacity: Some(0), ..healthy });
-                self.run_op_for(100);
-                self.run_op_for(300);
-                self.disk(node, healthy);
+                self.set_disk(node, DiskProfile { capacity: Some(0), ..healthy });
+                self.submit_op_and_run_ms(100);
+                self.submit_op_and_run_ms(300);
+                self.set_disk(node, healthy);
                 self.start(node);
             }
             ExtraFault::FalseSync => {
                 // A disk that lies about syncing loses data only on a crash.
-                self.disk(
+                self.set_disk(
                     node,
                     DiskProfile { durability_lag: Some(Duration::millis(50)), ..healthy },
                 );
-                self.run_op_for(20);
-                self.run_op_for(20);
+                self.submit_op_and_run_ms(20);
+                self.submit_op_and_run_ms(20);
                 if self.may_lose_disk {
                     self.may_lose_disk = false;
                     self.crash_and_restart(node, |_| {});
                 }
-                self.disk(node, healthy);
-                self.run(Duration::millis(100));
+                self.set_disk(node, healthy);
+                self.run_for(Duration::millis(100));
             }
             ExtraFault::Corruption if self.may_lose_disk => {
                 self.may_lose_disk = false;
                 self.crash_and_restart(node, |run| {
-                    run.apply(|world, out| world.corrupt(node, out));
+                    run.with_world(|world, out| world.corrupt(node, out));
                 });
             }
             // Corruption falls back to link faults once a disk has already lost data.
             ExtraFault::Corruption | ExtraFault::UnreliableLinks => {
                 self.change_all_links(LinkChange {
-                    duplicate: Some(200_000),
-                    reorder: Some(200_000),
-                    loss: Some(50_000),
+                    duplicate_ppm: Some(200_000),
+                    reorder_ppm: Some(200_000),
+                    loss_ppm: Some(50_000),
                     ..LinkChange::default()
                 });
-                self.run_op_for(200);
-                self.run_op_for(200);
+                self.submit_op_and_run_ms(200);
+                self.submit_op_and_run_ms(200);
                 self.reset_links();
             }
             ExtraFault::SlowLinks => {
                 self.change_all_links(LinkChange {
-                    slowdown: Some(2_000),
+                    slowdown_percent: Some(2_000),
                     ..LinkChange::default()
                 });
-                self.run_op_for(300);
+                self.submit_op_and_run_ms(300);
                 self.reset_links();
             }
             ExtraFault::ClockSkew | ExtraFault::ClockDrift => {
@@ -132,39 +132,43 @@ impl SwarmRun {
                     true => node,
                     false => NodeId(self.rng.below(u64::from(self.nodes + CLIENTS)) as u32),
                 };
-                let offset = self.rng.below(10_000_000) as i64 - 5_000_000;
+                let offset_micros = self.rng.below(10_000_000) as i64 - 5_000_000;
                 match kind {
-                    ExtraFault::ClockSkew => self.apply(|world, out| world.skew(target, offset, out)),
-                    _ => self.apply(|world, out| world.drift(target, (offset / 100) as i32, out)),
+                    ExtraFault::ClockSkew => {
+                        self.with_world(|world, out| world.skew(target, offset_micros, out))
+                    }
+                    _ => self.with_world(|world, out| {
+                        world.drift(target, (offset_micros / 100) as i32, out)
+                    }),
                 }
             }
             ExtraFault::ClusterCrash => {
                 for node in (0..self.nodes).map(NodeId) {
-                    self.apply(|world, out| world.crash(node, out));
+                    self.with_world(|world, out| world.crash(node, out));
                 }
-                self.run_op_for(100);
+                self.submit_op_and_run_ms(100);
                 (0..self.nodes).map(NodeId).for_each(|node| self.start(node));
             }
             ExtraFault::SlowDisk => {
-                let sync = DelayDistribution::Constant(Duration::millis(60));
-                self.disk(node, DiskProfile { sync, ..healthy });
-                self.run_op_for(200);
-                self.run_op_for(200);
-                self.disk(node, healthy);
+                let sync_latency = DelayDistribution::Constant(Duration::millis(60));
+                self.set_disk(node, DiskProfile { sync_latency, ..healthy });
+                self.submit_op_and_run_ms(200);
+                self.submit_op_and_run_ms(200);
+                self.set_disk(node, healthy);
             }
             ExtraFault::ClientCrash => {
                 let client = NodeId(self.nodes + self.rng.below(u64::from(CLIENTS)) as u32);
                 self.submit_random_op();
-                self.apply(|world, out| world.crash(client, out));
+                self.with_world(|world, out| world.crash(client, out));
                 self.checker.on_process_exit(client);
-                self.run(Duration::millis(20));
-                self.apply(|world, out| world.start(client, out));
+                self.run_for(Duration::millis(20));
+                self.with_world(|world, out| world.start(client, out));
             }
             ExtraFault::LongPause => {
                 // A pause longer than the tombstone grace period.
-                self.apply(|world, out| world.pause(node, out));
-                (0..7).for_each(|_| self.run_op_for(350));
-                self.apply(|world, out| world.resume(node, out));
+                self.with_world(|world, out| world.pause(node, out));
+                (0..7).for_each(|_| self.submit_op_and_run_ms(350));
+                self.with_world(|world, out| world.resume(node, out));
             }
             ExtraFault::RegionPartition => {
                 // Isolate the node's region, or the node itself if there is only one region.
@@ -178,19 +182,19 @@ impl SwarmRun {
                     right: NodeSelector::AllExcept(side),
                     one_way: false,
                 };
-                self.apply(|world, out| world.partition(partition, out));
-                (0..3).for_each(|_| self.run_op_for(250));
-                self.apply(World::heal);
+                self.with_world(|world, out| world.partition(partition, out));
+                (0..3).for_each(|_| self.submit_op_and_run_ms(250));
+                self.with_world(World::heal);
             }
         }
     }
 
     fn reset_links(&mut self) {
         self.change_all_links(LinkChange {
-            duplicate: Some(5_000),
-            reorder: Some(10_000),
-            loss: Some(5_000),
-            slowdown: Some(100),
+            duplicate_ppm: Some(5_000),
+            reorder_ppm: Some(10_000),
+            loss_ppm: Some(5_000),
+            slowdown_percent: Some(100),
             ..LinkChange::default()
         });
     }

@@ -17,10 +17,10 @@ type Names = BTreeSet<String>;
 #[derive(Clone, Debug)]
 struct MembershipEntry {
     /// Time first seen, in microseconds.
-    at: u64,
+    first_seen_micros: u64,
     /// Voters and learners of the target configuration.
-    all: Names,
-    joint: bool,
+    members: Names,
+    is_joint: bool,
 }
 
 fn names(text: &str) -> Names {
@@ -28,15 +28,15 @@ fn names(text: &str) -> Names {
 }
 
 /// Parses `membership as of entry 5: n1 n2 (joint with n1 n3), learners: n4`.
-fn parse_membership(at: u64, text: &str) -> Option<(u64, MembershipEntry)> {
+fn parse_membership(first_seen_micros: u64, text: &str) -> Option<(u64, MembershipEntry)> {
     let (index, rest) = text.strip_prefix("membership as of entry ")?.split_once(": ")?;
     let (voters, learners) = rest.split_once(", learners: ").unwrap_or((rest, ""));
-    let (voters, joint) = match voters.split_once(" (joint with ") {
-        Some((next, _)) => (next, true),
+    let (voters, is_joint) = match voters.split_once(" (joint with ") {
+        Some((incoming, _)) => (incoming, true),
         None => (voters, false),
     };
-    let all = &names(voters) | &names(learners);
-    Some((index.parse().ok()?, MembershipEntry { at, all, joint }))
+    let members = &names(voters) | &names(learners);
+    Some((index.parse().ok()?, MembershipEntry { first_seen_micros, members, is_joint }))
 }
 
 /// The scenario's `members` and `leave` commands, with their times in microseconds.
@@ -60,8 +60,8 @@ fn requested_changes(text: &str) -> (Vec<(u64, Names)>, BTreeMap<String, u64>) {
 fn committed_memberships(session: &Session) -> BTreeMap<u64, MembershipEntry> {
     let mut logs: BTreeMap<String, BTreeMap<u64, MembershipEntry>> = BTreeMap::new();
     let mut first_seen: BTreeMap<(u64, Names, bool), u64> = BTreeMap::new();
-    let mut found = BTreeMap::new();
-    let mut installed = BTreeMap::new();
+    let mut committed = BTreeMap::new();
+    let mut last_snapshot_install = BTreeMap::new();
     // Avoid formatting messages and disk writes, which make up most of the trace.
     let mut seqs = Vec::new();
     drop(session.explain(|view| {
@@ -73,37 +73,39 @@ fn committed_memberships(session: &Session) -> BTreeMap<u64, MembershipEntry> {
     }));
     for event in seqs.into_iter().filter_map(|seq| session.event(seq)) {
         let log = logs.entry(event.node_name.clone()).or_default();
-        let number = || event.text.split_whitespace().find_map(|word| word.parse::<u64>().ok());
+        let index_in_text =
+            || event.text.split_whitespace().find_map(|word| word.parse::<u64>().ok());
         match event.kind {
             // A restart drops unsynced entries without a truncation event.
             "started" => log.clear(),
             "installed" => {
-                installed.insert(event.node_name, event.at);
+                last_snapshot_install.insert(event.node_name, event.at);
             }
             // A snapshot's membership has already appeared in some log.
-            "members" if installed.get(&event.node_name) == Some(&event.at) => {}
+            "members" if last_snapshot_install.get(&event.node_name) == Some(&event.at) => {}
             "members" => {
                 if let Some((index, mut members)) = parse_membership(event.at.0, &event.text) {
-                    let key = (index, members.all.clone(), members.joint);
-                    members.at = *first_seen.entry(key).or_insert(members.at);
+                    let key = (index, members.members.clone(), members.is_joint);
+                    members.first_seen_micros =
+                        *first_seen.entry(key).or_insert(members.first_seen_micros);
                     log.insert(index, members);
                 }
             }
             "truncated" => {
-                if let Some(after) = number() {
+                if let Some(after) = index_in_text() {
                     log.retain(|index, _| *index <= after);
                 }
             }
             "committed" => {
-                if let Some(upto) = number() {
-                    let prefix = log.range(..=upto);
-                    found.extend(prefix.map(|(index, members)| (*index, members.clone())));
+                if let Some(commit_index) = index_in_text() {
+                    let prefix = log.range(..=commit_index);
+                    committed.extend(prefix.map(|(index, members)| (*index, members.clone())));
                 }
             }
             _ => {}
         }
     }
-    found
+    committed
 }
 
 /// Describes the first removal that was never requested or that replays a completed command.
@@ -122,22 +124,27 @@ fn check_changes(
 ) -> Option<String> {
     let pairs = committed.iter().zip(committed.iter().skip(1));
     for ((_, before), (index, after)) in pairs {
-        let left = |name: &String| leaving.get(name).is_some_and(|at| *at <= after.at);
-        let removed: Vec<&String> =
-            before.all.iter().filter(|name| !after.all.contains(*name) && !left(name)).collect();
+        let asked_to_leave =
+            |name: &String| leaving.get(name).is_some_and(|at| *at <= after.first_seen_micros);
+        let removed: Vec<&String> = before
+            .members
+            .iter()
+            .filter(|name| !after.members.contains(*name) && !asked_to_leave(name))
+            .collect();
         let already_applied = |since: u64| {
             committed.range(..index).any(|(_, earlier)| {
-                !earlier.joint
-                    && (since..=after.at).contains(&earlier.at)
-                    && earlier.all == after.all
+                !earlier.is_joint
+                    && (since..=after.first_seen_micros).contains(&earlier.first_seen_micros)
+                    && earlier.members == after.members
             })
         };
         let is_pending = |(requested_at, target): &&(u64, Names)| {
-            *requested_at <= after.at && *target == after.all && !already_applied(*requested_at)
+            *requested_at <= after.first_seen_micros
+                && *target == after.members
+                && !already_applied(*requested_at)
         };
         if !removed.is_empty() && !commands.iter().any(|command| is_pending(&command)) {
-            let text =
-                format!("entry {index} removes {removed:?} without a pending request");
+            let text = format!("entry {index} removes {removed:?} without a pending request");
             return Some(text);
         }
     }
@@ -158,26 +165,29 @@ mod tests {
     #[test]
     fn replayed_command_is_detected() {
         let commands = [(10, names("n1 n2 n3")), (20, names("n1 n2 n3 n4 n5"))];
-        let first = [
+        let events = [
             (12, "membership as of entry 5: n1 n2 n3 (joint with n1 n2 n3 n4 n5)"),
             (13, "membership as of entry 6: n1 n2 n3"),
             (22, "membership as of entry 9: n1 n2 n3, learners: n4 n5"),
             (24, "membership as of entry 11: n1 n2 n3 n4 n5"),
         ];
-        assert_eq!(check_changes(&commands, &BTreeMap::new(), &history(&first)), None);
+        assert_eq!(check_changes(&commands, &BTreeMap::new(), &history(&events)), None);
         // A later leader replays the first command.
-        let replayed = [&first[..], &[(30, "membership as of entry 14: n1 n2 n3")]].concat();
+        let replayed = [&events[..], &[(30, "membership as of entry 14: n1 n2 n3")]].concat();
         let text = check_changes(&commands, &BTreeMap::new(), &history(&replayed));
         assert!(text.is_some_and(|text| text.contains("entry 14")));
     }
 
     #[test]
     fn removal_requires_prior_request() {
-        let all = [(1, "membership as of entry 2: n1 n2 n3 n6"), (9, "membership as of entry 7: n1 n2 n3")];
+        let events = [
+            (1, "membership as of entry 2: n1 n2 n3 n6"),
+            (9, "membership as of entry 7: n1 n2 n3"),
+        ];
         let commands = [(50, names("n1 n2 n3"))];
         let leaving = |at| BTreeMap::from([("n6".to_owned(), at)]);
-        assert_eq!(check_changes(&commands, &leaving(5), &history(&all)), None);
-        assert!(check_changes(&commands, &leaving(10), &history(&all)).is_some());
-        assert!(check_changes(&commands, &BTreeMap::new(), &history(&all)).is_some());
+        assert_eq!(check_changes(&commands, &leaving(5), &history(&events)), None);
+        assert!(check_changes(&commands, &leaving(10), &history(&events)).is_some());
+        assert!(check_changes(&commands, &BTreeMap::new(), &history(&events)).is_some());
     }
 }

@@ -69,13 +69,13 @@ const HEAL_AT_MS: u64 = 20_000;
 pub(crate) struct RingFaultSchedule {
     pub(crate) seed: u64,
     pub(crate) guarantee: Guarantee,
-    pub(crate) copies: u64,
+    pub(crate) replicas: u64,
     pub(crate) kinds: Vec<&'static str>,
     /// Crashes of intact replicas that coincide with a disk loss.
     pub(crate) overlapping_crashes: u32,
     nodes: u64,
     /// (time in milliseconds, scenario statement) pairs.
-    lines: Vec<(u64, String)>,
+    statements: Vec<(u64, String)>,
 }
 
 impl RingFaultSchedule {
@@ -87,19 +87,19 @@ impl RingFaultSchedule {
             6..9 => Guarantee::BoundedDiskLoss,
             _ => Guarantee::Unconstrained,
         };
-        let copies = match guarantee {
+        let replicas = match guarantee {
             Guarantee::BoundedDiskLoss => rng.between(2, 3),
             _ => rng.between(1, 3),
         };
-        let nodes = copies + rng.between(1, 3);
+        let nodes = replicas + rng.between(1, 3);
         let mut schedule = Self {
             seed,
             guarantee,
-            copies,
+            replicas,
             kinds: Vec::new(),
             overlapping_crashes: 0,
             nodes,
-            lines: Vec::new(),
+            statements: Vec::new(),
         };
         let allowed: &[&str] = match guarantee {
             Guarantee::NoDiskLoss => &FAULT_KINDS[..FAULT_KINDS.len() - 3],
@@ -131,8 +131,8 @@ impl RingFaultSchedule {
         schedule
     }
 
-    fn add_statement(&mut self, at: u64, line: String) {
-        self.lines.push((at.min(HEAL_AT_MS), line));
+    fn add_statement(&mut self, time_ms: u64, line: String) {
+        self.statements.push((time_ms.min(HEAL_AT_MS), line));
     }
 
     fn generate_faults(&mut self, rng: &mut Rng) {
@@ -141,73 +141,77 @@ impl RingFaultSchedule {
         let mut busy_until = vec![0; max_nodes as usize + 1];
         let (mut last_joined, mut link_fault_until, mut partition_until, mut controller_down_until) =
             (self.nodes, 0, 0, 0);
-        let mut at = rng.between(500, 2_500);
+        let mut time_ms = rng.between(500, 2_500);
         let kinds = self.kinds.clone();
-        while at < HEAL_AT_MS {
+        while time_ms < HEAL_AT_MS {
             let kind = kinds[rng.below(kinds.len() as u64) as usize];
             let node = members[rng.below(members.len() as u64) as usize];
-            let end = at
+            let end_ms = time_ms
                 + if rng.bernoulli(700_000) {
                     rng.between(50, 1_500)
                 } else {
                     rng.between(1_500, 6_000)
                 };
-            let idle = busy_until[node as usize] <= at;
+            let idle = busy_until[node as usize] <= time_ms;
             match kind {
                 "crash" | "wipe" | "pause" if idle => {
                     let recovery = if kind == "pause" { "resume" } else { "restart" };
-                    self.add_statement(at, format!("{kind} n{node}"));
-                    self.add_statement(end, format!("{recovery} n{node}"));
-                    busy_until[node as usize] = end + 1;
+                    self.add_statement(time_ms, format!("{kind} n{node}"));
+                    self.add_statement(end_ms, format!("{recovery} n{node}"));
+                    busy_until[node as usize] = end_ms + 1;
                 }
                 "tear" if idle => {
-                    self.add_statement(at, format!("tear n{node}"));
-                    self.add_statement(at + rng.below(20), format!("crash n{node}"));
-                    self.add_statement(end.max(at + 20), format!("restart n{node}"));
-                    busy_until[node as usize] = end + 21;
+                    self.add_statement(time_ms, format!("tear n{node}"));
+                    self.add_statement(time_ms + rng.below(20), format!("crash n{node}"));
+                    self.add_statement(end_ms.max(time_ms + 20), format!("restart n{node}"));
+                    busy_until[node as usize] = end_ms + 21;
                 }
                 "disk-full" if idle => {
-                    self.add_statement(at, format!("disk n{node} full"));
-                    self.add_statement(end, format!("disk n{node} size none"));
-                    self.add_statement(end, format!("restart n{node}"));
-                    busy_until[node as usize] = end + 1;
+                    self.add_statement(time_ms, format!("disk n{node} full"));
+                    self.add_statement(end_ms, format!("disk n{node} size none"));
+                    self.add_statement(end_ms, format!("restart n{node}"));
+                    busy_until[node as usize] = end_ms + 1;
                 }
-                "corrupt" if idle => self.add_statement(at, format!("corrupt n{node}")),
+                "corrupt" if idle => self.add_statement(time_ms, format!("corrupt n{node}")),
                 "crash-all" => {
                     for node in members.clone() {
-                        if busy_until[node as usize] <= at {
-                            let end = end + rng.below(900);
-                            self.add_statement(at, format!("crash n{node}"));
-                            self.add_statement(end, format!("restart n{node}"));
-                            busy_until[node as usize] = end + 1;
+                        if busy_until[node as usize] <= time_ms {
+                            let end_ms = end_ms + rng.below(900);
+                            self.add_statement(time_ms, format!("crash n{node}"));
+                            self.add_statement(end_ms, format!("restart n{node}"));
+                            busy_until[node as usize] = end_ms + 1;
                         }
                     }
                 }
-                "controller-crash" if controller_down_until <= at => {
-                    self.add_statement(at, String::from("crash controller"));
-                    self.add_statement(end, String::from("restart controller"));
-                    controller_down_until = end + 1;
+                "controller-crash" if controller_down_until <= time_ms => {
+                    self.add_statement(time_ms, String::from("crash controller"));
+                    self.add_statement(end_ms, String::from("restart controller"));
+                    controller_down_until = end_ms + 1;
                 }
-                "partition" | "one-way" if partition_until <= at => {
+                "partition" | "one-way" if partition_until <= time_ms => {
                     let mut sides = [Vec::new(), Vec::new()];
-                    let clients = ["controller", "c1", "c2"].map(String::from);
-                    for name in members.iter().map(|n| format!("n{n}")).chain(clients) {
+                    let other_nodes = ["controller", "c1", "c2"].map(String::from);
+                    for name in members.iter().map(|n| format!("n{n}")).chain(other_nodes) {
                         sides[usize::from(rng.bernoulli(500_000))].push(name);
                     }
                     if sides.iter().all(|side| !side.is_empty()) {
                         let sign = if kind == "partition" { "|" } else { "->" };
                         self.add_statement(
-                            at,
-                            format!("partition {} {sign} {}", sides[0].join(" "), sides[1].join(" ")),
+                            time_ms,
+                            format!(
+                                "partition {} {sign} {}",
+                                sides[0].join(" "),
+                                sides[1].join(" ")
+                            ),
                         );
-                        self.add_statement(end, String::from("heal"));
-                        partition_until = end + 1;
+                        self.add_statement(end_ms, String::from("heal"));
+                        partition_until = end_ms + 1;
                     }
                 }
-                "lose" | "duplicate" | "reorder" if link_fault_until <= at => {
-                    self.add_statement(at, format!("{kind} {}%", rng.between(3, 40)));
-                    self.add_statement(end, format!("{kind} 0%"));
-                    link_fault_until = end + 1;
+                "lose" | "duplicate" | "reorder" if link_fault_until <= time_ms => {
+                    self.add_statement(time_ms, format!("{kind} {}%", rng.between(3, 40)));
+                    self.add_statement(end_ms, format!("{kind} 0%"));
+                    link_fault_until = end_ms + 1;
                 }
                 "slow-disk" => {
                     // A very slow disk gets its node suspected, which would exceed the bounded
@@ -215,14 +219,14 @@ impl RingFaultSchedule {
                     let max_sync_ms =
                         if self.guarantee == Guarantee::BoundedDiskLoss { 100 } else { 600 };
                     self.add_statement(
-                        at,
+                        time_ms,
                         format!("disk n{node} sync {}ms", rng.between(10, max_sync_ms)),
                     );
-                    self.add_statement(end, format!("disk n{node} sync 1ms"));
+                    self.add_statement(end_ms, format!("disk n{node} sync 1ms"));
                 }
                 "fake-fsync" => {
-                    self.add_statement(at, format!("disk n{node} lie 500ms"));
-                    self.add_statement(end, format!("disk n{node} honest"));
+                    self.add_statement(time_ms, format!("disk n{node} lie 500ms"));
+                    self.add_statement(end_ms, format!("disk n{node} honest"));
                 }
                 "clock-jump" => {
                     let offset_ms = if rng.bernoulli(500_000) {
@@ -236,43 +240,43 @@ impl RingFaultSchedule {
                     } else {
                         format!("n{node}")
                     };
-                    self.add_statement(at, format!("skew {target} {sign}{offset_ms}ms"));
+                    self.add_statement(time_ms, format!("skew {target} {sign}{offset_ms}ms"));
                 }
                 "drift" => {
                     let sign = if rng.bernoulli(500_000) { "-" } else { "" };
                     self.add_statement(
-                        at,
+                        time_ms,
                         format!("drift n{node} {sign}{}ppm", rng.between(10, 20_000)),
                     );
                 }
                 "join" if last_joined < max_nodes => {
                     last_joined += 1;
                     members.push(last_joined);
-                    self.add_statement(at, format!("join n{last_joined}"));
-                    busy_until[last_joined as usize] = at + 1;
+                    self.add_statement(time_ms, format!("join n{last_joined}"));
+                    busy_until[last_joined as usize] = time_ms + 1;
                 }
-                "leave" if members.len() as u64 > self.copies + 1 && idle => {
-                    self.add_statement(at, format!("leave n{node}"));
+                "leave" if members.len() as u64 > self.replicas + 1 && idle => {
+                    self.add_statement(time_ms, format!("leave n{node}"));
                     members.retain(|other| *other != node);
                     // The node may crash before handing over its keys and return with them.
                     if kinds.contains(&"crash") && rng.bernoulli(300_000) {
-                        self.add_statement(at + rng.below(400), format!("crash n{node}"));
-                        self.add_statement(end + 400, format!("restart n{node}"));
+                        self.add_statement(time_ms + rng.below(400), format!("crash n{node}"));
+                        self.add_statement(end_ms + 400, format!("restart n{node}"));
                     }
                 }
                 "weight" => {
                     self.add_statement(
-                        at,
+                        time_ms,
                         format!("weight n{node} {}.{}", rng.below(3), rng.between(1, 9)),
                     );
                 }
                 "slow" => {
-                    self.add_statement(at, format!("slow n{node} {}x", rng.between(2, 20)));
-                    self.add_statement(end, format!("slow n{node} 1x"));
+                    self.add_statement(time_ms, format!("slow n{node} {}x", rng.between(2, 20)));
+                    self.add_statement(end_ms, format!("slow n{node} 1x"));
                 }
                 _ => {}
             }
-            at += rng.between(100, 1_600);
+            time_ms += rng.between(100, 1_600);
         }
         if partition_until > 0 {
             self.add_statement(HEAL_AT_MS, String::from("heal"));
@@ -283,62 +287,65 @@ impl RingFaultSchedule {
     fn generate_disk_losses(&mut self, rng: &mut Rng) {
         // Nodes that are down for other reasons would also count as missing replicas.
         self.kinds.retain(|kind| *kind != "tear");
-        self.lines.retain(|(_, line)| {
+        self.statements.retain(|(_, line)| {
             !["tear", "crash", "restart"].iter().any(|it| line.starts_with(it))
         });
-        let mut at = rng.between(1_000, 5_000);
-        while at < HEAL_AT_MS - 2_000 {
+        let mut time_ms = rng.between(1_000, 5_000);
+        while time_ms < HEAL_AT_MS - 2_000 {
             let first = rng.below(self.nodes);
-            for other in 0..rng.between(1, self.copies - 1) {
-                let node = 1 + (first + other) % self.nodes;
-                let end = at + rng.between(20, 5_000);
+            for offset in 0..rng.between(1, self.replicas - 1) {
+                let node = 1 + (first + offset) % self.nodes;
+                let end_ms = time_ms + rng.between(20, 5_000);
                 let kind = if rng.bernoulli(700_000) { "wipe" } else { "corrupt" };
-                self.add_statement(at, format!("{kind} n{node}"));
+                self.add_statement(time_ms, format!("{kind} n{node}"));
                 if kind == "corrupt" {
                     // Corruption is only detected at the next start.
-                    self.add_statement(at + 1, format!("crash n{node}"));
+                    self.add_statement(time_ms + 1, format!("crash n{node}"));
                 }
-                self.add_statement(end, format!("restart n{node}"));
+                self.add_statement(end_ms, format!("restart n{node}"));
                 if !self.kinds.contains(&kind) {
                     self.kinds.push(kind);
                 }
             }
             // Crash an intact replica at the same time, too late for it to be suspected first.
-            let other = 1 + (first + self.copies - 1) % self.nodes;
+            let intact_node = 1 + (first + self.replicas - 1) % self.nodes;
             if rng.bernoulli(600_000) {
                 if rng.bernoulli(500_000) {
                     // Make the crash interrupt slow, duplicated writes.
                     self.add_statement(
-                        at - 500,
-                        format!("disk n{other} sync {}ms", rng.between(20, 150)),
+                        time_ms - 500,
+                        format!("disk n{intact_node} sync {}ms", rng.between(20, 150)),
                     );
-                    self.add_statement(at - 500, String::from("duplicate 50%"));
-                    self.add_statement(at, String::from("duplicate 0%"));
-                    self.add_statement(at, format!("disk n{other} sync 1ms"));
+                    self.add_statement(time_ms - 500, String::from("duplicate 50%"));
+                    self.add_statement(time_ms, String::from("duplicate 0%"));
+                    self.add_statement(time_ms, format!("disk n{intact_node} sync 1ms"));
                 }
-                self.add_statement(at - rng.below(200), format!("crash n{other}"));
-                self.add_statement(at + rng.between(20, 1_200), format!("restart n{other}"));
+                self.add_statement(time_ms - rng.below(200), format!("crash n{intact_node}"));
+                self.add_statement(
+                    time_ms + rng.between(20, 1_200),
+                    format!("restart n{intact_node}"),
+                );
                 self.overlapping_crashes += 1;
             }
-            at += rng.between(9_000, 14_000);
+            time_ms += rng.between(9_000, 14_000);
         }
     }
 
     #[must_use]
     pub(crate) fn scenario(&self) -> String {
-        let Self { seed, nodes, copies, .. } = self;
+        let Self { seed, nodes, replicas, .. } = self;
         let strategy = STRATEGIES[(seed % STRATEGIES.len() as u64) as usize];
         let rebuild = if seed % 5 < 2 { "never" } else { "after 3s" };
         let mut scenario = format!(
             "title Random faults\nseed {seed}\nend 30s\nnetwork latency 1ms..3ms\n\
-             {strategy} {nodes} nodes, {copies} replicas, rebuild {rebuild}\n\
+             {strategy} {nodes} nodes, {replicas} replicas, rebuild {rebuild}\n\
              load 150 keys \"k{{n}}\", values 100B\n\
              traffic c: 30/s, 60% get 40% put, 3 clients\n"
         );
-        let mut lines = self.lines.clone();
-        lines.sort_by_key(|(at, _)| *at);
-        for (at, line) in lines {
-            let _ = writeln!(scenario, "at {at}ms {line}");
+        let mut statements = self.statements.clone();
+        statements.sort_by_key(|(time_ms, _)| *time_ms);
+        for (time_ms, line) in statements {
+            let _ = writeln!(scenario, "at {time_ms}ms {line}");
         }
         // After all faults have healed, stop the workload and write new keys from new clients.
         let _ = writeln!(scenario, "at 26s stop-traffic c");

@@ -7,11 +7,11 @@ use crate::strategy::{CopySource, STRATEGIES};
 use shardlab_runtime::client::{Op, Outcome};
 
 fn request(client: u64, key: &str, now: u64) -> ClientRequest {
-    let what = Op::put(Key::new(key), Value::Text("new".into()));
+    let operation = Op::put(Key::new(key), Value::Text("new".into()));
     ClientRequest {
         client,
         op: 1,
-        operation: what,
+        operation: operation,
         region: None,
         timestamp: Some(MvccTimestamp(now)),
         step: None,
@@ -20,11 +20,13 @@ fn request(client: u64, key: &str, now: u64) -> ClientRequest {
 
 /// Runs a step of client 1's transaction, whose primary is "a".
 fn step(data: &mut ShardData, key: &str, step: &TxnStep, now: u64) -> TxnStatus {
-    data.step(&request(1, key, now), step).expect("step should not hit a conflicting lock").0
+    data.apply_txn_step(&request(1, key, now), step)
+        .expect("step should not hit a conflicting lock")
+        .0
 }
 
 fn prewrite() -> TxnStep {
-    TxnStep::Prewrite(Key::new("a"), Rc::default())
+    TxnStep::Prewrite { primary: Key::new("a"), unresolved: Rc::default() }
 }
 
 /// The primary is committed at 20; the secondary is still locked.
@@ -54,16 +56,16 @@ fn assert_rolls_forward(mut data: ShardData) {
 #[test]
 fn steps_are_idempotent() {
     let mut data = half_committed();
-    assert!(data.step(&request(2, "x", 40), &prewrite()).is_err());
+    assert!(data.apply_txn_step(&request(2, "x", 40), &prewrite()).is_err());
     let digest = data.digest();
-    for late in [prewrite(), TxnStep::RollBack, TxnStep::Commit(MvccTimestamp(99))] {
-        assert!(is_committed(step(&mut data, "a", &late, 40)));
+    for late_step in [prewrite(), TxnStep::RollBack, TxnStep::Commit(MvccTimestamp(99))] {
+        assert!(is_committed(step(&mut data, "a", &late_step, 40)));
     }
     assert_eq!(data.digest(), digest);
     let mut data = ShardData::default();
     step(&mut data, "a", &prewrite(), 10);
-    for late in [TxnStep::RollBack, prewrite(), TxnStep::Commit(MvccTimestamp(20))] {
-        assert_eq!(step(&mut data, "a", &late, 40), TxnStatus::RolledBack);
+    for late_step in [TxnStep::RollBack, prewrite(), TxnStep::Commit(MvccTimestamp(20))] {
+        assert_eq!(step(&mut data, "a", &late_step, 40), TxnStatus::RolledBack);
     }
     assert_eq!((data.key_count(), data.locks().len()), (0, 0));
 }
@@ -71,12 +73,13 @@ fn steps_are_idempotent() {
 fn run_txn(data: &mut ShardData, op: u32, unresolved: &[u32]) {
     let (now, keys) = (100 * u64::from(op), ["b", "y"]);
     for step in [
-        TxnStep::Prewrite(Key::new("b"), unresolved.into()),
+        TxnStep::Prewrite { primary: Key::new("b"), unresolved: unresolved.into() },
         TxnStep::Commit(MvccTimestamp(now + 5)),
     ] {
         for key in keys {
             let now = if step == TxnStep::Commit(MvccTimestamp(now + 5)) { now + 9 } else { now };
-            data.step(&ClientRequest { op, ..request(1, key, now) }, &step).expect("step should not hit a conflicting lock");
+            data.apply_txn_step(&ClientRequest { op, ..request(1, key, now) }, &step)
+                .expect("step should not hit a conflicting lock");
         }
     }
 }
@@ -92,17 +95,17 @@ fn record_is_retained_only_while_unresolved() {
     step(&mut data, "x", &TxnStep::Commit(MvccTimestamp(20)), 60);
     run_txn(&mut data, 500, &[]);
     // Late steps are still rejected after a split or merge.
-    let ((left, right), mut joined) = (data.split_at("m"), ShardData::default());
-    joined.absorb(&right);
-    for (mut data, key) in [(left, "a"), (right, "x"), (joined, "x")] {
+    let ((left, right), mut merged) = (data.split_at("m"), ShardData::default());
+    merged.absorb(&right);
+    for (mut data, key) in [(left, "a"), (right, "x"), (merged, "x")] {
         let digest = data.digest();
-        for late in [
+        for late_step in [
             prewrite(),
             TxnStep::Commit(MvccTimestamp(20)),
             TxnStep::CheckStatus,
             TxnStep::RollBack,
         ] {
-            assert_eq!(step(&mut data, key, &late, 70), TxnStatus::Forgotten);
+            assert_eq!(step(&mut data, key, &late_step, 70), TxnStatus::Forgotten);
         }
         assert_eq!((data.digest(), data.locks().len()), (digest, 0));
     }
@@ -112,16 +115,20 @@ fn record_is_retained_only_while_unresolved() {
 fn a_version_is_backdated_until_the_horizon_has_passed_it() {
     let mut data = ShardData::default();
     (1..4).for_each(|op| run_txn(&mut data, op, &[]));
-    let found = |data: &mut ShardData, at| match data.get_at(&Key::new("y"), MvccTimestamp(at)) {
-        Some(Outcome::Found(item)) => MvccTimestamp::from_version(item.version).0,
-        _ => 0,
-    };
+    let visible_version_ts =
+        |data: &mut ShardData, read_ts| match data.get_at(&Key::new("y"), MvccTimestamp(read_ts)) {
+            Some(Outcome::Found(item)) => MvccTimestamp::from_version(item.version).0,
+            _ => 0,
+        };
     data.advance_window(ReadWindow { gc_horizon: MvccTimestamp(204), ..ReadWindow::default() });
-    assert_eq!([204, 205, 304, 305].map(|at| found(&mut data, at)), [109, 209, 209, 309]);
+    assert_eq!(
+        [204, 205, 304, 305].map(|read_ts| visible_version_ts(&mut data, read_ts)),
+        [109, 209, 209, 309]
+    );
     data.advance_window(ReadWindow { gc_horizon: MvccTimestamp(306), ..ReadWindow::default() });
-    assert_eq!(found(&mut data, 306), 309);
+    assert_eq!(visible_version_ts(&mut data, 306), 309);
     data.advance_window(ReadWindow { gc_horizon: MvccTimestamp(309), ..ReadWindow::default() });
-    assert_eq!((found(&mut data, 309), data.history_size()), (309, (0, 0)));
+    assert_eq!((visible_version_ts(&mut data, 309), data.history_size()), (309, (0, 0)));
 }
 
 #[test]
@@ -140,27 +147,29 @@ fn locks_survive_split_and_merge() {
         step(&mut without_locks, "x", &TxnStep::Commit(MvccTimestamp(20)), 40),
         TxnStatus::RolledBack
     );
-    let mut other = right.clone();
+    let mut reverse_merged = right.clone();
     left.absorb(&right);
-    other.absorb(&half_committed().split_at("m").0);
+    reverse_merged.absorb(&half_committed().split_at("m").0);
     assert_eq!(left.bytes(), half_committed().bytes());
     assert_rolls_forward(left);
-    assert_rolls_forward(other);
+    assert_rolls_forward(reverse_merged);
 }
 
 #[test]
 fn locks_survive_every_migration_strategy() {
     let data = half_committed();
     for (strategy, ..) in STRATEGIES {
-        let (mut copy, mut cursor, mut is_whole) =
+        let (mut copy, mut cursor, mut is_complete) =
             (ShardData::default(), CopyCursor::default(), false);
-        while !is_whole {
+        while !is_complete {
             let source = CopySource { data: &data, stream: None, first_dual_write: None };
-            let batch =
-                strategy.protocol().next_batch(source, &cursor, true, 1).expect("strategy should produce a batch");
+            let batch = strategy
+                .protocol()
+                .next_batch(source, &cursor, true, 1)
+                .expect("strategy should produce a batch");
             copy.ingest(&batch.items, &data.backdated(&batch.items), true);
             batch.handoff.iter().for_each(|handoff| copy.apply_handoff(handoff));
-            (cursor, is_whole) = (batch.end, batch.is_final);
+            (cursor, is_complete) = (batch.end, batch.is_final);
         }
         assert_rolls_forward(copy);
     }

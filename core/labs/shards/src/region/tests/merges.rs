@@ -20,29 +20,30 @@ fn stats(bytes: u64, load: u64) -> RegionStats {
 
 fn merge_all(mut regions: Vec<RegionStats>) -> Vec<RegionStats> {
     loop {
-        let before = regions.len();
+        let previous_count = regions.len();
         let mut next: Vec<RegionStats> = Vec::new();
-        let mut at = 0;
-        while let Some(one) = regions.get(at) {
-            at += 1;
-            let other = regions.get(at).filter(|other| check_merge(one, other, &LIMITS).is_ok());
-            at += usize::from(other.is_some());
-            let more = other.copied().unwrap_or_default();
-            next.push(stats(one.bytes + more.bytes, one.load + more.load));
+        let mut index = 0;
+        while let Some(left) = regions.get(index) {
+            index += 1;
+            let right =
+                regions.get(index).filter(|right| check_merge(left, right, &LIMITS).is_ok());
+            index += usize::from(right.is_some());
+            let absorbed = right.copied().unwrap_or_default();
+            next.push(stats(left.bytes + absorbed.bytes, left.load + absorbed.load));
         }
         regions = next;
-        if regions.len() == before {
+        if regions.len() == previous_count {
             return regions;
         }
     }
 }
 
 #[test]
-fn small_regions_end_as_a_quarter_of_their_number() {
+fn merging_reduces_small_regions_to_a_quarter() {
     // PD's region-merge case: 10 MB regions, 5% tolerance.
-    let end = merge_all(vec![stats(10 * MB, 0); 320]);
-    assert!(end.len().abs_diff(320 / 4) <= 320 / 4 / 20, "{}", end.len());
-    assert_eq!(end.iter().map(|it| it.bytes).sum::<u64>(), 3_200 * MB);
+    let merged = merge_all(vec![stats(10 * MB, 0); 320]);
+    assert!(merged.len().abs_diff(320 / 4) <= 320 / 4 / 20, "{}", merged.len());
+    assert_eq!(merged.iter().map(|it| it.bytes).sum::<u64>(), 3_200 * MB);
 }
 
 #[test]
@@ -51,18 +52,18 @@ fn hot_or_recent_regions_do_not_merge() {
     assert_eq!(check_merge(&cold, &cold, &LIMITS), Ok(()));
     assert_eq!(check_merge(&cold, &stats(21 * MB, 0), &LIMITS), Err(MergeBlocker::Large));
     assert_eq!(check_merge(&cold, &stats(MB, 1_401), &LIMITS), Err(MergeBlocker::Hot));
-    let new = RegionStats { since_change: Duration::seconds(59), ..cold };
-    assert_eq!(check_merge(&new, &cold, &LIMITS), Err(MergeBlocker::Cooldown));
+    let recently_changed = RegionStats { since_change: Duration::seconds(59), ..cold };
+    assert_eq!(check_merge(&recently_changed, &cold, &LIMITS), Err(MergeBlocker::Cooldown));
 }
 
 #[test]
 fn merged_region_is_below_split_thresholds() {
-    for (one, other) in [(1, 1), (10, 20), (20, 20)] {
+    for (left, right) in [(1, 1), (10, 20), (20, 20)] {
         for load in [0, 700, 1_500, 2_999] {
-            let (one, other) = (stats(one * MB, load), stats(other * MB, load / 2));
-            if check_merge(&one, &other, &LIMITS).is_ok() {
-                assert!((one.bytes + other.bytes) * 2 <= LIMITS.split_bytes);
-                assert!((one.load + other.load) * 2 <= LIMITS.split_load);
+            let (left, right) = (stats(left * MB, load), stats(right * MB, load / 2));
+            if check_merge(&left, &right, &LIMITS).is_ok() {
+                assert!((left.bytes + right.bytes) * 2 <= LIMITS.split_bytes);
+                assert!((left.load + right.load) * 2 <= LIMITS.split_load);
             }
         }
     }

@@ -8,27 +8,27 @@ use shardlab_base::Rng;
 use shardlab_base::fixed::{exp2, log2};
 
 const KEYS: u64 = 10_000;
-const RATE: usize = 10_000;
+const OPS_PER_SECOND: usize = 10_000;
 const THRESHOLD: u64 = 2_500;
-const TICKS: usize = 10;
+const TICKS_PER_SECOND: usize = 10;
 const SAMPLE_SECONDS: usize = 10;
 const SEED: u64 = 2;
 
 struct Region {
-    first: u64,
+    start_key: u64,
     count: u64,
     sample: Option<(usize, SplitFinder<u64>)>,
 }
 
 impl Region {
-    fn new(first: u64) -> Self {
-        Self { first, count: 0, sample: None }
+    fn new(start_key: u64) -> Self {
+        Self { start_key, count: 0, sample: None }
     }
 }
 
-fn draw(sums: &[u64], rng: &mut Rng) -> u64 {
-    let at = rng.below(sums[sums.len() - 1]);
-    sums.partition_point(|sum| *sum <= at) as u64
+fn sample_key(cumulative: &[u64], rng: &mut Rng) -> u64 {
+    let position = rng.below(cumulative[cumulative.len() - 1]);
+    cumulative.partition_point(|sum| *sum <= position) as u64
 }
 
 /// Uniform, or Zipf with exponent 1.1.
@@ -48,60 +48,66 @@ fn cumulative_weights(is_skewed: bool) -> Vec<u64> {
 
 /// Returns the final region count and the second of the last split. Samples each request, or each
 /// key once per tick as CockroachDB's simulator does.
-fn regions(sums: &[u64], seed: u64, seconds: usize, per_request: bool) -> (usize, usize) {
+fn simulate_splits(
+    cumulative: &[u64],
+    seed: u64,
+    seconds: usize,
+    per_request: bool,
+) -> (usize, usize) {
     let mut rng = Rng::derive(seed, 1);
     let mut regions = vec![Region::new(0)];
-    let mut last = 0;
+    let mut last_split_second = 0;
     for second in 0..seconds {
-        for _ in 0..TICKS {
+        for _ in 0..TICKS_PER_SECOND {
             let mut counts = vec![0_u32; KEYS as usize];
-            for _ in 0..RATE / TICKS {
-                counts[draw(sums, &mut rng) as usize] += 1;
+            for _ in 0..OPS_PER_SECOND / TICKS_PER_SECOND {
+                counts[sample_key(cumulative, &mut rng) as usize] += 1;
             }
             for (key, count) in (0..).zip(counts).filter(|(_, count)| *count > 0) {
-                let at = regions.partition_point(|it| it.first <= key) - 1;
-                regions[at].count += u64::from(count);
-                if let Some((_, sample)) = &mut regions[at].sample {
+                let position = regions.partition_point(|it| it.start_key <= key) - 1;
+                regions[position].count += u64::from(count);
+                if let Some((_, sample)) = &mut regions[position].sample {
                     for _ in 0..if per_request { count } else { 1 } {
                         sample.record(&key, &mut rng);
                     }
                 }
             }
         }
-        let mut new = Vec::new();
-        for it in &mut regions {
-            let is_busy = core::mem::take(&mut it.count) >= THRESHOLD;
-            match &it.sample {
-                _ if !is_busy => it.sample = None,
-                None => it.sample = Some((second, SplitFinder::default())),
+        let mut new_regions = Vec::new();
+        for region in &mut regions {
+            let is_busy = core::mem::take(&mut region.count) >= THRESHOLD;
+            match &region.sample {
+                _ if !is_busy => region.sample = None,
+                None => region.sample = Some((second, SplitFinder::default())),
                 Some((since, sample)) if second - since > SAMPLE_SECONDS => {
                     if let SplitDecision::SplitAt(key) = sample.decision() {
-                        it.sample = None;
-                        new.push(Region::new(key));
-                        last = second;
+                        region.sample = None;
+                        new_regions.push(Region::new(key));
+                        last_split_second = second;
                     }
                 }
                 Some(_) => {}
             }
         }
-        regions.extend(new);
-        regions.sort_by_key(|it| it.first);
+        regions.extend(new_regions);
+        regions.sort_by_key(|it| it.start_key);
     }
-    (regions.len(), last)
+    (regions.len(), last_split_second)
 }
 
 #[test]
-fn ten_thousand_a_second_end_in_five_regions_if_even_and_in_nine_if_skewed() {
+fn uniform_load_yields_five_regions_and_skewed_load_nine() {
     // CockroachDB's last splits occur after 34 and 97 seconds.
-    assert_eq!(regions(&cumulative_weights(false), SEED, 120, false), (5, 35));
-    assert_eq!(regions(&cumulative_weights(true), SEED, 120, false), (9, 95));
+    assert_eq!(simulate_splits(&cumulative_weights(false), SEED, 120, false), (5, 35));
+    assert_eq!(simulate_splits(&cumulative_weights(true), SEED, 120, false), (9, 95));
 }
 
 #[test]
 fn region_count_is_stable_across_seeds() {
     for (is_skewed, expected) in [(false, 5), (true, 9)] {
-        let sums = cumulative_weights(is_skewed);
-        let found: Vec<usize> = (1..=20).map(|seed| regions(&sums, seed, 120, false).0).collect();
+        let cumulative = cumulative_weights(is_skewed);
+        let found: Vec<usize> =
+            (1..=20).map(|seed| simulate_splits(&cumulative, seed, 120, false).0).collect();
         assert!(found.iter().all(|it| it.abs_diff(expected) <= 1), "{found:?}");
         assert!(found.iter().filter(|it| **it == expected).count() >= 5, "{found:?}");
     }
@@ -109,7 +115,7 @@ fn region_count_is_stable_across_seeds() {
 
 #[test]
 fn per_request_sampling_needs_fewer_splits() {
-    let (count, _) = regions(&cumulative_weights(true), SEED, 60, true);
+    let (count, _) = simulate_splits(&cumulative_weights(true), SEED, 60, true);
     assert!((5..=6).contains(&count), "{count}");
 }
 
@@ -124,20 +130,22 @@ fn decision(keys: impl Iterator<Item = u64>) -> SplitDecision<u64> {
 #[test]
 fn reports_why_no_split_helps() {
     let mut rng = Rng::derive(5, 5);
-    let mut any = |end: u64| rng.below(end);
-    assert_eq!(decision((0..50).map(|_| any(100))), SplitDecision::InsufficientData);
-    let SplitDecision::SplitAt(key) = decision((0..2_000).map(|_| any(100))) else { panic!() };
+    let mut random_below = |end: u64| rng.below(end);
+    assert_eq!(decision((0..50).map(|_| random_below(100))), SplitDecision::InsufficientData);
+    let SplitDecision::SplitAt(key) = decision((0..2_000).map(|_| random_below(100))) else {
+        panic!()
+    };
     assert!((38..=62).contains(&key), "{key}");
-    let no_split = |popular, one_way| {
-        SplitDecision::NoSplit(NoSplitReason { hot_key: popular, sequential: one_way })
+    let no_split = |hot_key, sequential| {
+        SplitDecision::NoSplit(NoSplitReason { hot_key: hot_key, sequential: sequential })
     };
     // One key gets 90% of requests.
-    let hot = (0..2_000).map(|_| if any(10) > 0 { 50 } else { any(100) });
+    let hot = (0..2_000).map(|_| if random_below(10) > 0 { 50 } else { random_below(100) });
     assert_eq!(decision(hot), no_split(true, false));
     // Ascending keys.
     assert_eq!(decision(0..2_000), no_split(false, true));
     // A hot key that moves upwards.
-    assert_eq!(decision((0..4_000).map(|at| at / 2_000)), no_split(true, true));
+    assert_eq!(decision((0..4_000).map(|position| position / 2_000)), no_split(true, true));
 }
 
 #[test]

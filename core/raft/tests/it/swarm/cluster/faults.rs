@@ -8,7 +8,7 @@ use shardlab_sim::{
     NetworkPartition, NodeSelector,
 };
 
-use super::super::replica::{Numbers, TestCommand};
+use super::super::replica::{TestCommand, TestPayload};
 use super::SwarmRun;
 
 impl SwarmRun {
@@ -22,45 +22,49 @@ impl SwarmRun {
                 let NodeSelector::Only(nodes) = &left else { return };
                 let right = NodeSelector::AllExcept(nodes.clone());
                 let one_way = self.rng.bernoulli(300_000);
-                self.world.partition(NetworkPartition { left, right, one_way }, &mut self.out);
+                self.world.partition(NetworkPartition { left, right, one_way }, &mut self.events);
             }
             2 => {
                 let (left, right) =
                     (NodeSelector::Only(vec![node]), NodeSelector::Only(self.random_nodes()));
                 self.world
-                    .partition(NetworkPartition { left, right, one_way: true }, &mut self.out);
+                    .partition(NetworkPartition { left, right, one_way: true }, &mut self.events);
             }
-            3 | 4 => self.world.heal(&mut self.out),
+            3 | 4 => self.world.heal(&mut self.events),
             5 | 6 if self.lying_disk != Some(node) => {
                 if self.rng.bernoulli(400_000) {
-                    self.world.enable_torn_writes(node, &mut self.out);
+                    self.world.enable_torn_writes(node, &mut self.events);
                 }
-                self.world.crash(node, &mut self.out);
+                self.world.crash(node, &mut self.events);
             }
-            7 | 8 => self.world.start(node, &mut self.out),
-            9 => self.world.pause(node, &mut self.out),
-            10 => self.world.resume(node, &mut self.out),
+            7 | 8 => self.world.start(node, &mut self.events),
+            9 => self.world.pause(node, &mut self.events),
+            10 => self.world.resume(node, &mut self.events),
             11 => {
                 let change = LinkChange {
-                    loss: Some(self.rng.below(200_000) as u32),
-                    duplicate: Some(self.rng.below(200_000) as u32),
-                    reorder: Some(self.rng.below(300_000) as u32),
-                    slowdown: Some(self.rng.between(50, 1_000) as u32),
+                    loss_ppm: Some(self.rng.below(200_000) as u32),
+                    duplicate_ppm: Some(self.rng.below(200_000) as u32),
+                    reorder_ppm: Some(self.rng.below(300_000) as u32),
+                    slowdown_percent: Some(self.rng.between(50, 1_000) as u32),
                     ..LinkChange::default()
                 };
                 self.world.add_rule(
                     LinkRule { from: all_nodes(), to: all_nodes(), change },
-                    &mut self.out,
+                    &mut self.events,
                 );
             }
             12 => {
-                let sync = DelayDistribution::Uniform(
-                    Duration::ZERO,
-                    Duration::millis(self.rng.between(1, 60)),
-                );
-                let lie = self.world.disk(node).durability_lag;
-                let slow = DiskProfile { sync, durability_lag: lie, ..DiskProfile::default() };
-                self.world.set_disk(node, slow, &mut self.out);
+                let sync_latency = DelayDistribution::Uniform {
+                    low: Duration::ZERO,
+                    high: Duration::millis(self.rng.between(1, 60)),
+                };
+                let durability_lag = self.world.disk(node).durability_lag;
+                let slow = DiskProfile {
+                    sync_latency,
+                    durability_lag: durability_lag,
+                    ..DiskProfile::default()
+                };
+                self.world.set_disk(node, slow, &mut self.events);
             }
             13 | 14 => {
                 let mut voters = self.random_nodes();
@@ -71,7 +75,8 @@ impl SwarmRun {
                     voters.retain(|it| !learners.contains(it));
                 }
                 for leader in self.leaders() {
-                    let request = Request::Members(voters.clone(), learners.clone());
+                    let request =
+                        Request::Members { voters: voters.clone(), learners: learners.clone() };
                     self.submit(leader, TestCommand::Raft(request));
                 }
             }
@@ -84,29 +89,29 @@ impl SwarmRun {
             18 => self.submit(node, TestCommand::Raft(Request::Campaign)),
             // Wipe or corrupt the disk; recovery detects it at the next start.
             19 if self.may_lose_disk(node) => {
-                self.world.wipe(node, &mut self.out);
+                self.world.wipe(node, &mut self.events);
             }
             20 | 21 if self.may_lose_disk(node) => {
-                self.world.corrupt(node, &mut self.out);
+                self.world.corrupt(node, &mut self.events);
                 if self.rng.bernoulli(500_000) {
-                    self.world.crash(node, &mut self.out);
-                    self.world.start(node, &mut self.out);
+                    self.world.crash(node, &mut self.events);
+                    self.world.start(node, &mut self.events);
                 }
             }
             // Disk full: the next write fails and halts the node until it is restarted.
             28 if self.lying_disk != Some(node) => {
                 let full = DiskProfile { capacity: Some(0), ..DiskProfile::default() };
-                self.world.set_disk(node, full, &mut self.out);
+                self.world.set_disk(node, full, &mut self.events);
                 self.full_disks.push(node);
-                self.outcome.full += 1;
+                self.outcome.full_disks += 1;
             }
             22 | 23 => self.isolate_leader(),
             24 | 25 => self.interrupt_snapshot(),
             26 | 27 if self.may_lose_disk(node) => self.crash_during_recovery(node),
             _ if self.lease && self.rng.bernoulli(500_000) => {
                 // Keep drift within the lease margin.
-                let drift = self.rng.between(0, 40_000) as i32 - 20_000;
-                self.world.drift(node, drift, &mut self.out);
+                let drift_ppm = self.rng.between(0, 40_000) as i32 - 20_000;
+                self.world.drift(node, drift_ppm, &mut self.events);
             }
             _ => {
                 let (from, to) = (node, self.random_node());
@@ -115,7 +120,7 @@ impl SwarmRun {
                     1 => MessageFault::Duplicate,
                     _ => MessageFault::Delay(Duration::millis(400)),
                 };
-                self.world.inject_message_fault(from, to, 0, action, &mut self.out);
+                self.world.inject_message_fault(from, to, 0, action, &mut self.events);
             }
         }
         self.process_events();
@@ -131,32 +136,32 @@ impl SwarmRun {
         if others.is_empty() {
             return;
         }
-        let first = self.rng.below(others.len() as u64) as usize;
-        others.rotate_left(first);
+        let rotation = self.rng.below(others.len() as u64) as usize;
+        others.rotate_left(rotation);
         let candidate = others[0];
         let minority = others[others.len() - others.len() / 2..].to_vec();
-        self.world.heal(&mut self.out);
+        self.world.heal(&mut self.events);
         for node in others.iter().copied() {
-            self.world.start(node, &mut self.out);
-            self.world.resume(node, &mut self.out);
+            self.world.start(node, &mut self.events);
+            self.world.resume(node, &mut self.events);
         }
-        let pause = self.rng.between(20, 200);
-        self.run(Duration::millis(pause));
+        let pause_ms = self.rng.between(20, 200);
+        self.run_for(Duration::millis(pause_ms));
         let (left, right) = (NodeSelector::Only(vec![leader]), NodeSelector::Only(minority));
         let one_way = self.rng.bernoulli(500_000);
-        self.world.partition(NetworkPartition { left, right, one_way }, &mut self.out);
+        self.world.partition(NetworkPartition { left, right, one_way }, &mut self.events);
         for _ in 0..self.rng.between(5, 20) {
-            self.write();
-            self.run(Duration::millis(25));
+            self.propose_commands();
+            self.run_for(Duration::millis(25));
         }
         let (left, right) = (NodeSelector::Only(vec![leader]), NodeSelector::Only(vec![candidate]));
-        self.world.partition(NetworkPartition { left, right, one_way: false }, &mut self.out);
+        self.world.partition(NetworkPartition { left, right, one_way: false }, &mut self.events);
         self.submit(candidate, TestCommand::Raft(Request::Campaign));
-        self.outcome.isolated += 1;
+        self.outcome.isolated_leaders += 1;
         for _ in 0..self.rng.between(5, 25) {
-            let pause = self.rng.between(1, 10);
-            self.run(Duration::millis(pause));
-            self.write();
+            let pause_ms = self.rng.between(1, 10);
+            self.run_for(Duration::millis(pause_ms));
+            self.propose_commands();
             for node in self.leaders() {
                 self.submit(node, TestCommand::Raft(Request::Read { lease: true }));
             }
@@ -170,37 +175,37 @@ impl SwarmRun {
         if node == leader || self.lying_disk == Some(node) || self.lying_disk == Some(leader) {
             return;
         }
-        self.world.crash(node, &mut self.out);
+        self.world.crash(node, &mut self.events);
         for _ in 0..self.rng.between(3, 12) {
-            self.write();
-            let pause = self.rng.between(1, 30);
-            self.run(Duration::millis(pause));
+            self.propose_commands();
+            let pause_ms = self.rng.between(1, 30);
+            self.run_for(Duration::millis(pause_ms));
         }
         self.submit(leader, TestCommand::Compact);
-        self.world.start(node, &mut self.out);
-        let late = self.rng.bernoulli(500_000);
+        self.world.start(node, &mut self.events);
+        let crash_follower = self.rng.bernoulli(500_000);
         let mut duplicated = false;
         for _ in 0..100 {
-            duplicated |= late && !duplicated && self.duplicate_first_chunk(leader, node);
+            duplicated |= crash_follower && !duplicated && self.duplicate_first_chunk(leader, node);
             let incoming = self.world.machine(node).and_then(|it| it.node.incoming_snapshot());
-            let enough = if late { 100 * self.rng.between(1, 6) } else { 0 };
-            if incoming.is_none_or(|it| it.offset < enough) {
-                self.run(Duration::micros(700));
+            let min_offset = if crash_follower { 100 * self.rng.between(1, 6) } else { 0 };
+            if incoming.is_none_or(|it| it.offset < min_offset) {
+                self.run_for(Duration::micros(700));
                 continue;
             }
             self.outcome.interrupted_snapshots += 1;
-            if late {
-                self.world.crash(node, &mut self.out);
-                let down = self.rng.between(1, 150);
-                self.run(Duration::millis(down));
-                self.world.start(node, &mut self.out);
+            if crash_follower {
+                self.world.crash(node, &mut self.events);
+                let downtime_ms = self.rng.between(1, 150);
+                self.run_for(Duration::millis(downtime_ms));
+                self.world.start(node, &mut self.events);
             } else if self.rng.bernoulli(500_000) {
-                self.world.crash(leader, &mut self.out);
+                self.world.crash(leader, &mut self.events);
             } else {
                 let (left, right) =
                     (NodeSelector::Only(vec![leader]), NodeSelector::AllExcept(vec![leader]));
                 self.world
-                    .partition(NetworkPartition { left, right, one_way: false }, &mut self.out);
+                    .partition(NetworkPartition { left, right, one_way: false }, &mut self.events);
             }
             break;
         }
@@ -216,75 +221,81 @@ impl SwarmRun {
         let minority_size = lagging.len() / 2;
         lagging.retain(|other| *other != leader && *other != node);
         lagging.truncate(minority_size);
-        self.world.heal(&mut self.out);
+        self.world.heal(&mut self.events);
         let (left, right) =
             (NodeSelector::Only(lagging.clone()), NodeSelector::AllExcept(lagging.clone()));
-        self.world.partition(NetworkPartition { left, right, one_way: false }, &mut self.out);
+        self.world.partition(NetworkPartition { left, right, one_way: false }, &mut self.events);
         for _ in 0..self.rng.between(1, 6) {
-            self.write();
-            self.run(Duration::millis(25));
+            self.propose_commands();
+            self.run_for(Duration::millis(25));
         }
-        let sync = DelayDistribution::Constant(Duration::millis(self.rng.between(20, 100)));
-        self.world.set_disk(node, DiskProfile { sync, ..DiskProfile::default() }, &mut self.out);
-        self.world.corrupt(node, &mut self.out);
-        self.world.crash(node, &mut self.out);
-        self.world.start(node, &mut self.out);
-        let pause = self.rng.between(1, 60);
-        self.run(Duration::millis(pause));
-        self.world.enable_torn_writes(node, &mut self.out);
-        let pause = self.rng.between(1, 60);
-        self.run(Duration::millis(pause));
-        self.world.crash(node, &mut self.out);
+        let sync_latency = DelayDistribution::Constant(Duration::millis(self.rng.between(20, 100)));
+        self.world.set_disk(
+            node,
+            DiskProfile { sync_latency, ..DiskProfile::default() },
+            &mut self.events,
+        );
+        self.world.corrupt(node, &mut self.events);
+        self.world.crash(node, &mut self.events);
+        self.world.start(node, &mut self.events);
+        let pause_ms = self.rng.between(1, 60);
+        self.run_for(Duration::millis(pause_ms));
+        self.world.enable_torn_writes(node, &mut self.events);
+        let pause_ms = self.rng.between(1, 60);
+        self.run_for(Duration::millis(pause_ms));
+        self.world.crash(node, &mut self.events);
         if self.rng.bernoulli(700_000) {
-            self.world.crash(leader, &mut self.out);
+            self.world.crash(leader, &mut self.events);
         }
-        self.world.heal(&mut self.out);
-        self.world.start(node, &mut self.out);
-        if let Some(first) = lagging.first() {
-            self.submit(*first, TestCommand::Raft(Request::Campaign));
+        self.world.heal(&mut self.events);
+        self.world.start(node, &mut self.events);
+        if let Some(candidate) = lagging.first() {
+            self.submit(*candidate, TestCommand::Raft(Request::Campaign));
         }
         self.outcome.recovery_crashes += 1;
     }
 
     fn duplicate_first_chunk(&mut self, leader: NodeId, node: NodeId) -> bool {
-        let between = |flight: &InFlightMessage| flight.from == leader && flight.to == node;
-        let mut flights: Vec<_> =
-            self.world.in_flight().filter(|(flight, _)| between(flight)).collect();
-        flights.sort_by_key(|(flight, _)| flight.due);
-        let first = |message: &Message<Numbers>| {
+        let is_on_link =
+            |envelope: &InFlightMessage| envelope.from == leader && envelope.to == node;
+        let mut in_flight: Vec<_> =
+            self.world.in_flight().filter(|(envelope, _)| is_on_link(envelope)).collect();
+        in_flight.sort_by_key(|(envelope, _)| envelope.due);
+        let is_first_chunk = |message: &Message<TestPayload>| {
             matches!(message.body, Body::InstallSnapshot { offset: 0, snapshot: None, .. })
         };
-        let Some(position) = flights.iter().position(|(_, message)| first(message)) else {
+        let Some(position) = in_flight.iter().position(|(_, message)| is_first_chunk(message))
+        else {
             return false;
         };
-        let late = MessageFault::Delay(Duration::millis(self.rng.between(20, 300)));
-        let out = &mut self.out;
+        let delay = MessageFault::Delay(Duration::millis(self.rng.between(20, 300)));
+        let out = &mut self.events;
         self.world.inject_message_fault(leader, node, position, MessageFault::Duplicate, out);
-        self.world.inject_message_fault(leader, node, position, late, out);
-        self.outcome.late_chunks += 1;
+        self.world.inject_message_fault(leader, node, position, delay, out);
+        self.outcome.delayed_chunks += 1;
         true
     }
 
     pub(super) fn heal_all(&mut self) {
-        self.world.heal(&mut self.out);
+        self.world.heal(&mut self.events);
         let healthy = LinkProfile::default();
         let change = LinkChange {
-            loss: Some(healthy.loss),
-            duplicate: Some(healthy.duplicate),
-            reorder: Some(healthy.reorder),
-            slowdown: Some(healthy.slowdown),
+            loss_ppm: Some(healthy.loss_ppm),
+            duplicate_ppm: Some(healthy.duplicate_ppm),
+            reorder_ppm: Some(healthy.reorder_ppm),
+            slowdown_percent: Some(healthy.slowdown_percent),
             ..LinkChange::default()
         };
         let (from, to) = (NodeSelector::AllExcept(vec![]), NodeSelector::AllExcept(vec![]));
-        self.world.add_rule(LinkRule { from, to, change }, &mut self.out);
+        self.world.add_rule(LinkRule { from, to, change }, &mut self.events);
         for node in std::mem::take(&mut self.full_disks) {
             // Force recovery: a write may have failed without the node being notified yet.
-            self.world.crash(node, &mut self.out);
+            self.world.crash(node, &mut self.events);
         }
-        for node in (0..self.len()).map(NodeId) {
-            self.world.set_disk(node, DiskProfile::default(), &mut self.out);
-            self.world.resume(node, &mut self.out);
-            self.world.start(node, &mut self.out);
+        for node in (0..self.node_count()).map(NodeId) {
+            self.world.set_disk(node, DiskProfile::default(), &mut self.events);
+            self.world.resume(node, &mut self.events);
+            self.world.start(node, &mut self.events);
         }
         self.process_events();
     }

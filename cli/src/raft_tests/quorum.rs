@@ -1,0 +1,117 @@
+//! etcd's `quorum` tests: commit indexes and vote results of majority and joint quorums.
+
+use shardlab::base::NodeId;
+use shardlab::raft::quorum::{self, VoteResult};
+
+use super::parser::TestEntry;
+use super::{EntryError, unexpected};
+
+/// The voters of one half of a joint configuration, deduplicated, in input order.
+fn voters(entry: &TestEntry, name: &str) -> Result<Vec<NodeId>, EntryError> {
+    let mut voters = Vec::new();
+    for token in entry.argument(name).unwrap_or(&[]).iter().filter(|token| *token != "zero") {
+        let id = token.parse().map_err(|_| unexpected("a node ID", token))?;
+        if !voters.contains(&NodeId(id)) {
+            voters.push(NodeId(id));
+        }
+    }
+    Ok(voters)
+}
+
+pub(super) fn evaluate(entry: &TestEntry) -> Result<String, EntryError> {
+    let incoming = voters(entry, "cfg")?;
+    let outgoing = voters(entry, "cfgj")?;
+    let mut all_voters = incoming.clone();
+    all_voters.extend(outgoing.iter().filter(|voter| !incoming.contains(voter)));
+    let name = if entry.command == "vote" { "votes" } else { "idx" };
+    let values = entry.argument(name).unwrap_or(&[]);
+    if values.len() != all_voters.len() {
+        return Err(EntryError::ValueCount { voters: all_voters.len(), values: values.len() });
+    }
+    let inputs: Vec<(NodeId, &str)> =
+        all_voters.into_iter().zip(values.iter().map(String::as_str)).collect();
+    match entry.command.as_str() {
+        "vote" => vote(&incoming, &outgoing, &inputs),
+        _ => committed(&incoming, &outgoing, &inputs),
+    }
+}
+
+fn vote(
+    incoming: &[NodeId],
+    outgoing: &[NodeId],
+    inputs: &[(NodeId, &str)],
+) -> Result<String, EntryError> {
+    if let Some((_, token)) = inputs.iter().find(|(_, token)| !["y", "n", "_"].contains(token)) {
+        return Err(unexpected("`y`, `n` or `_`", token));
+    }
+    let vote_of = |node: NodeId| match inputs.iter().find(|(id, _)| *id == node) {
+        Some((_, "y")) => Some(true),
+        Some((_, "n")) => Some(false),
+        _ => None,
+    };
+    let tally = quorum::joint_tally(incoming, outgoing, vote_of);
+    if tally != quorum::joint_tally(outgoing, incoming, vote_of) {
+        return Err(EntryError::Asymmetric);
+    }
+    if outgoing.is_empty() && tally != quorum::tally(incoming, vote_of) {
+        return Err(EntryError::EmptyOutgoingChangesVote);
+    }
+    Ok(match tally {
+        VoteResult::Won => "VoteWon",
+        VoteResult::Lost => "VoteLost",
+        VoteResult::Pending => "VotePending",
+    }
+    .into())
+}
+
+fn committed(
+    incoming: &[NodeId],
+    outgoing: &[NodeId],
+    inputs: &[(NodeId, &str)],
+) -> Result<String, EntryError> {
+    let mut indexes: Vec<(NodeId, Option<u64>)> = Vec::new();
+    for (node, token) in inputs {
+        let index = match *token {
+            "_" => None,
+            token => Some(token.parse().map_err(|_| unexpected("a log index", token))?),
+        };
+        indexes.push((*node, index));
+    }
+    let index = |node: NodeId| {
+        indexes.iter().find(|(id, _)| *id == node).and_then(|(_, index)| *index).unwrap_or(0)
+    };
+    // An empty configuration imposes no limit, which is represented as `u64::MAX`.
+    let min_majority_index =
+        quorum::majority_value(incoming, index).min(quorum::majority_value(outgoing, index));
+    let joint = quorum::joint_majority_index(incoming, outgoing, index).0;
+    if joint != quorum::joint_majority_index(outgoing, incoming, index).0 {
+        return Err(EntryError::Asymmetric);
+    }
+    if min_majority_index != u64::MAX && min_majority_index != joint {
+        return Err(EntryError::JointIndex { expected: min_majority_index, found: joint });
+    }
+    indexes.sort_by_key(|(node, _)| *node);
+    let commit_index =
+        if min_majority_index == u64::MAX { "∞".into() } else { joint.to_string() };
+    Ok(render_indexes(&indexes) + &commit_index)
+}
+
+/// Reproduces etcd's bar chart of match indexes.
+fn render_indexes(indexes: &[(NodeId, Option<u64>)]) -> String {
+    if indexes.is_empty() {
+        return "<empty majority quorum>".into();
+    }
+    let width = indexes.len();
+    let mut text = format!("{}    idx\n", " ".repeat(width));
+    for (node, index) in indexes {
+        let value = index.unwrap_or(0);
+        // The bar length is the number of voters with a lower index.
+        let bar = indexes.iter().filter(|(_, other)| other.unwrap_or(0) < value).count();
+        let bar = match index {
+            Some(_) => format!("{}>{}", "x".repeat(bar), " ".repeat(width - bar)),
+            None => format!("?{}", " ".repeat(width)),
+        };
+        text += &format!("{bar} {value:>5}    (id={})\n", node.0);
+    }
+    text
+}

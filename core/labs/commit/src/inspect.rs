@@ -1,0 +1,202 @@
+//! UI views of a bank's accounts and nodes.
+
+use super::clock::TimestampSource;
+use super::ledger::{GlobalLedger, NodeState};
+use super::machine::{BankDisk, ProcessConfig};
+use super::message::AttemptId;
+use super::metrics::TransferTimeline;
+use super::timeline::TransferView;
+use super::wal::DurableState;
+use super::{Process, display};
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+use serde::Serialize;
+use shardlab_base::number::pluralize;
+use shardlab_base::{Duration, NodeId, NodeTable};
+use shardlab_runtime::lab::LabView;
+
+fn describe_accounts(state: &DurableState) -> String {
+    format!("{}, total balance {}", pluralize(state.accounts.len(), "account"), state.sum)
+}
+
+/// Label-value pairs for the node inspector.
+#[must_use]
+pub fn state_fields(process: &Process, _: &NodeTable) -> Vec<(String, String)> {
+    let mut rows = Vec::new();
+    let mut row = |label: &str, value: String| rows.push((String::from(label), value));
+    let node = match process {
+        Process::Clients(clients) => {
+            row("Awaiting response", pluralize(clients.waiting_count(), "client"));
+            clients.local_coordinator.as_ref()
+        }
+        Process::Node(node) => Some(&**node),
+        Process::Replica(member) => {
+            let raft_node = member.replica.node();
+            row("Role", format!("{} in term {}", raft_node.role().name(), raft_node.term().0));
+            row("Applied", pluralize(member.replica.state().next_lsn, "record"));
+            member.leader.as_ref().map(|(_, node)| node)
+        }
+    };
+    if let Some(node) = node {
+        let state = node.state();
+        if !state.accounts.is_empty() {
+            row("Data", describe_accounts(state));
+            row("Prepared", pluralize(state.prepared.len(), "transfer"));
+        }
+        row("Coordinating", pluralize(node.active().count(), "transfer"));
+        row("Unacknowledged", pluralize(state.unacked_commits.len(), "commit"));
+    }
+    rows
+}
+
+/// Summarizes the disk of a node that is down.
+#[must_use]
+pub fn describe_disk(config: &ProcessConfig, BankDisk { state, log }: &BankDisk) -> Option<String> {
+    match config {
+        ProcessConfig::Clients(_) => None,
+        ProcessConfig::Replica(..) => {
+            log.as_ref().map(|it| format!("Raft log up to index {}", it.log.last().index.0))
+        }
+        ProcessConfig::Node(_) => Some(format!(
+            "{}, {}",
+            describe_accounts(state),
+            pluralize(state.prepared.len(), "prepared transfer")
+        )),
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct BankView {
+    pub name: String,
+    pub protocol: &'static str,
+    /// The timestamp source, if audits use snapshots.
+    pub clock: Option<&'static str>,
+    /// Replicas of the coordinator and the oracle.
+    pub control_groups: Vec<Vec<BankNodeView>>,
+    /// Per-shard subtotals of the last audit.
+    pub audit_subtotals: Vec<i64>,
+    /// Names of two transfers in a waits-for cycle.
+    pub deadlock: Option<[String; 2]>,
+    /// Remaining balance of the shared account, and the largest amount withdrawn that some shard
+    /// has not heard of.
+    pub shared_account: Option<(i64, u64)>,
+    pub shards: Vec<BankShardView>,
+    /// Initial sum of all balances.
+    pub total: i64,
+    /// The sum seen by a reader that waits for locks.
+    pub observed_total: i64,
+    /// Recent transfers, newest first.
+    pub transfers: Vec<TransferView>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct BankNodeView {
+    pub name: String,
+    pub is_up: bool,
+    pub is_leader: bool,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct BankShardView {
+    pub nodes: Vec<BankNodeView>,
+    /// Calvin transfers waiting for locks.
+    pub queued: usize,
+    pub accounts: Vec<AccountView>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct AccountView {
+    /// One-based.
+    pub number: u32,
+    pub balance: i64,
+    pub locked_for: Option<Duration>,
+    pub in_doubt: bool,
+}
+
+fn nodes(
+    view: LabView<'_, Process>,
+    ledger: &GlobalLedger<'_>,
+    node_state: &NodeState<'_>,
+) -> Vec<BankNodeView> {
+    let replicas = ledger.settings.replicas(node_state.address);
+    let node_view = |node: &NodeId| BankNodeView {
+        name: view.cluster.node_table().name(*node),
+        is_up: view.cluster.machine(*node).is_some(),
+        is_leader: replicas.is_some() && node_state.running_on == Some(*node),
+    };
+    replicas.unwrap_or(&[node_state.address]).iter().map(node_view).collect()
+}
+
+fn shard(
+    view: LabView<'_, Process>,
+    ledger: &GlobalLedger<'_>,
+    node_state: &NodeState<'_>,
+) -> BankShardView {
+    let (node, state) = (node_state.address, &node_state.state);
+    let now = view.cluster.clock(node_state.running_on.unwrap_or(node));
+    let prepared = |account: u32| {
+        let mut prepared_txns = state.prepared.iter();
+        prepared_txns.find(|(_, it)| it.branch.legs.iter().any(|leg| leg.account == account))
+    };
+    let account = |(number, account): (&u32, &super::wal::Account)| {
+        let prepared = prepared(*number);
+        let is_in_doubt =
+            |txn: AttemptId| view.lab_metrics().is_some_and(|it| it.is_in_doubt(txn, node));
+        AccountView {
+            number: number + 1,
+            balance: account.balance,
+            locked_for: prepared.map(|(_, prepared)| now.since(prepared.prepared_at)),
+            in_doubt: prepared.is_some_and(|(txn, _)| is_in_doubt(*txn)),
+        }
+    };
+    let accounts = state.accounts.iter().map(account).collect();
+    let queued = state.queue.len().saturating_sub(state.prepared.len());
+    BankShardView { nodes: nodes(view, ledger, node_state), queued, accounts }
+}
+
+#[must_use]
+pub fn bank(view: LabView<'_, Process>) -> Option<BankView> {
+    let spec = view.spec.kind.get::<Process>()?;
+    let ledger = GlobalLedger::from_cluster(&view.cluster)?;
+    let (shards, control_groups) = ledger.nodes.split_at_checked(ledger.settings.shards.len())?;
+    let transfer = |timeline: &TransferTimeline| {
+        let participants = ledger.settings.shards_of(&timeline.transfer.legs);
+        TransferView::from_timeline(
+            timeline,
+            &participants,
+            view.cluster.now(),
+            view.cluster.node_table(),
+        )
+    };
+    let metrics = view.lab_metrics()?;
+    let clock = match spec.clock {
+        TimestampSource::Oracle => spec.snapshot_reads.then_some("snapshot reads"),
+        TimestampSource::Hybrid(_) => Some("hybrid clocks"),
+        TimestampSource::CommitWait(_) => Some("commit wait"),
+    };
+    Some(BankView {
+        name: view.spec.name.clone(),
+        protocol: spec.protocol.keyword(),
+        clock,
+        control_groups: control_groups.iter().map(|it| nodes(view, &ledger, it)).collect(),
+        audit_subtotals: metrics
+            .last_audit
+            .iter()
+            .flat_map(|it| &it.subtotals)
+            .map(|subtotal| subtotal.sum)
+            .collect(),
+        deadlock: metrics
+            .waits_for
+            .deadlock()
+            .map(|(one, other)| [one, other].map(display::txn_name)),
+        shared_account: spec
+            .protocol
+            .has_shared_account()
+            .then(|| (ledger.shared_balance(), metrics.unseen_withdrawals())),
+        shards: shards.iter().map(|it| shard(view, &ledger, it)).collect(),
+        total: ledger.settings.total,
+        observed_total: ledger.observed_total(),
+        transfers: metrics.timelines.iter().rev().map(transfer).collect(),
+    })
+}

@@ -1,0 +1,94 @@
+//! UI views of ID generators.
+
+use super::Process;
+use alloc::format;
+use alloc::string::{String, ToString};
+use alloc::vec::Vec;
+use serde::Serialize;
+use shardlab_base::NodeTable;
+use shardlab_base::machine::Machine;
+use shardlab_base::number::pluralize;
+use shardlab_runtime::lab::LabView;
+
+/// Label-value pairs for the node inspector.
+#[must_use]
+pub fn state_fields(process: &Process, _: &NodeTable) -> Vec<(String, String)> {
+    let field = |label: &str, value: String| (String::from(label), value);
+    let (issued, deferred, last_id) = process.progress();
+    let mut fields = alloc::vec![
+        field("Scheme", String::from(process.scheme().name())),
+        field("Issued", pluralize(issued, "id")),
+        field("Deferred requests", deferred.to_string()),
+    ];
+    if let Some(id) = last_id {
+        fields.push(field("Last ID", process.scheme().format(id)));
+    }
+    fields
+}
+
+#[must_use]
+pub fn describe_disk(
+    _: &<Process as Machine>::Config,
+    issued: &<Process as Machine>::Durable,
+) -> Option<String> {
+    Some(format!("{} issued", pluralize(*issued, "id")))
+}
+
+/// A cluster of generators and the B-tree index that receives their IDs.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub struct GeneratorsView {
+    pub name: String,
+    pub scheme: &'static str,
+    pub cluster_index: u32,
+    pub generated: u64,
+    pub collisions: u64,
+    /// IDs smaller than an earlier one.
+    pub out_of_order: u64,
+    pub rejected: u64,
+    /// Requests that were deferred.
+    pub deferred: u64,
+    /// Each node's name and its most recent ID.
+    pub last_ids: Vec<(String, String)>,
+    pub page_capacity: u32,
+    /// Fill factor in thousandths of at most `MAX_SAMPLED_LEAVES` evenly sampled leaves, in key
+    /// order.
+    pub leaf_fill: Vec<u32>,
+    pub leaf_count: u64,
+    pub splits: u64,
+    /// Leaves touched per thousand inserts, in millionths.
+    pub leaves_touched: u64,
+}
+
+pub const MAX_SAMPLED_LEAVES: usize = 400;
+
+#[must_use]
+pub fn generators(view: LabView<'_, Process>) -> Option<GeneratorsView> {
+    let (cluster, metrics) = (view.cluster, view.lab_metrics()?);
+    let spec = view.spec.kind.get::<Process>()?;
+    let last_ids = cluster.nodes().filter_map(|node| {
+        let generator = cluster.machine(node)?;
+        let (_, _, id) = generator.progress();
+        Some((cluster.node_table().name(node), generator.scheme().format(id?)))
+    });
+    let leaf_count = metrics.leaves.leaf_count();
+    let step = (leaf_count as usize).div_ceil(MAX_SAMPLED_LEAVES).max(1);
+    let fills = metrics.leaves.leaf_sizes().step_by(step);
+    Some(GeneratorsView {
+        name: view.spec.name.clone(),
+        scheme: spec.scheme.name(),
+        cluster_index: cluster.cluster_index() as u32,
+        generated: metrics.generated,
+        collisions: metrics.collisions,
+        out_of_order: metrics.out_of_order,
+        rejected: metrics.rejected,
+        deferred: metrics.deferred,
+        last_ids: last_ids.collect(),
+        page_capacity: spec.page_capacity,
+        leaf_fill: fills
+            .map(|len| (len as u64 * 1_000 / u64::from(spec.page_capacity)) as u32)
+            .collect(),
+        leaf_count,
+        splits: metrics.leaves.splits(),
+        leaves_touched: metrics.leaves.touched_per_window(),
+    })
+}

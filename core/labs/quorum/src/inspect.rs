@@ -1,0 +1,314 @@
+//! Builds view models from the state of a quorum cluster.
+
+use super::display::{format_record, format_values, node_names};
+use super::node::{MERKLE_DEPTH, NodeConfig};
+use super::record::{Record, digest};
+use super::{Config, Durable, Process};
+use alloc::format;
+use alloc::rc::Rc;
+use alloc::string::{String, ToString};
+use alloc::vec::Vec;
+use serde::Serialize;
+use shardlab_base::number::pluralize;
+use shardlab_base::{NodeId, NodeTable};
+use shardlab_quorum::{MerkleTree, VersionVector};
+use shardlab_runtime::lab::ClusterView;
+use shardlab_storage::{CowMap, Key};
+
+/// Label-value pairs for the node inspector.
+#[must_use]
+pub fn state_rows(process: &Process, nodes: &NodeTable) -> Vec<(String, String)> {
+    let row = |label: &str, value: String| (String::from(label), value);
+    match process {
+        Process::Node(node) => {
+            let suspects = node_names(node.suspects(), nodes);
+            let suspects = if suspects.is_empty() { String::from("none") } else { suspects };
+            let mut rows = Vec::from([
+                row("Stored", pluralize(node.records().len(), "record")),
+                row("Suspected down", suspects),
+            ]);
+            for hint in node.hints().iter().take(MAX_LISTED_HINTS) {
+                rows.push((
+                    format!("Hint for {}", nodes.name(hint.target)),
+                    format_record(&hint.payload),
+                ));
+            }
+            rows
+        }
+        Process::Client(client) => {
+            Vec::from([row("Pending operations", format!("{}", client.pending_count()))])
+        }
+    }
+}
+
+/// Summarizes the disk of a node that is down.
+#[must_use]
+pub fn disk_summary(_: &Config, disk: &Durable) -> Option<String> {
+    Some(format!(
+        "{}, {}",
+        pluralize(disk.records.len(), "record"),
+        pluralize(disk.hints.len(), "hint")
+    ))
+}
+
+#[must_use]
+pub fn badges(process: &Process) -> Vec<String> {
+    let Process::Node(node) = process else { return Vec::new() };
+    let hints = match node.hints().len() {
+        0 => None,
+        1 => Some(String::from("1 hint")),
+        count => Some(pluralize(count, "hint")),
+    };
+    // Runs on every frame, so large stores are not scanned.
+    let scanned = (node.records().len() <= MAX_SCANNED_RECORDS).then(|| node.records().iter());
+    let records = scanned.into_iter().flatten();
+    let sibling_count = records.filter(|record| record.cells.values().len() > 1).count();
+    let siblings = (sibling_count > 0).then(|| format!("{sibling_count} × siblings"));
+    let rebuilding = node.is_rebuilding().then(|| String::from("rebuilding"));
+    [rebuilding, hints, siblings].into_iter().flatten().collect()
+}
+
+/// One node's state for one key.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct KeyReplicaView {
+    pub node: NodeId,
+    pub name: String,
+    /// One-based rank in the preference list; `None` if the node is not a replica.
+    pub preference_rank: Option<u32>,
+    pub is_up: bool,
+    /// Sibling values; empty if the node has no record.
+    pub values: Vec<String>,
+    /// Whether the node's causal context covers every stored or hinted write of the key.
+    pub is_up_to_date: bool,
+    /// Intended replica name and value of each hint.
+    pub hints: Vec<(String, String)>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct KeyReplicasView {
+    pub key: String,
+    /// Position on the 64-bit hash ring.
+    pub position: u64,
+    /// Replicas in preference order, then other nodes with a record or hint.
+    pub copies: Vec<KeyReplicaView>,
+    /// One-line summary of replica agreement.
+    pub summary: String,
+}
+
+/// Number of hints that `holder` stores for the replica `target`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct HintView {
+    pub holder: NodeId,
+    pub target: NodeId,
+    pub count: u32,
+}
+
+/// Two nodes whose Merkle trees over their shared keys differ.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct MerkleDiffView {
+    pub node: String,
+    pub peer: String,
+    /// Indices of the differing leaves, below `MERKLE_LEAVES`.
+    pub leaves: Vec<u32>,
+}
+
+pub const MERKLE_LEAVES: u32 = 1 << MERKLE_DEPTH;
+/// Bounds the records scanned to build one view.
+const MAX_SCANNED_RECORDS: u64 = 20_000;
+/// Bounds the hints listed in the node inspector.
+const MAX_LISTED_HINTS: usize = 8;
+
+fn node_config(cluster: ClusterView<'_, Process>) -> Option<Rc<NodeConfig>> {
+    cluster.nodes().find_map(|node| match cluster.config(node)? {
+        Config::Node(config) => Some(config.clone()),
+        Config::Client(_) => None,
+    })
+}
+
+/// A node's records: from memory while it is up, otherwise from disk.
+fn records(cluster: ClusterView<'_, Process>, node: NodeId) -> Option<&CowMap<Record>> {
+    match cluster.machine(node) {
+        Some(Process::Node(node)) => Some(node.records()),
+        Some(Process::Client(_)) => None,
+        None => Some(&cluster.durable(node)?.records),
+    }
+}
+
+/// A node's hints, each with its intended replica.
+fn hints_on(cluster: ClusterView<'_, Process>, node: NodeId) -> Vec<(NodeId, &Record)> {
+    match cluster.machine(node) {
+        Some(Process::Node(node)) => {
+            node.hints().iter().map(|hint| (hint.target, &hint.payload)).collect()
+        }
+        Some(Process::Client(_)) => Vec::new(),
+        None => {
+            let hints = cluster.durable(node).into_iter().flat_map(|disk| disk.hints.values());
+            hints.map(|hint| (hint.target, &hint.payload)).collect()
+        }
+    }
+}
+
+/// The state of `key` across the cluster; `None` if there are no storage nodes.
+#[must_use]
+pub fn key_replicas(cluster: ClusterView<'_, Process>, key: &str) -> Option<KeyReplicasView> {
+    let node_config = node_config(cluster)?;
+    let layout = &node_config.layout;
+    let target_key = Key::new(key);
+    let preference = layout.preference_list(&target_key);
+    let record =
+        |node: NodeId| records(cluster, node)?.get(&target_key).filter(|it| it.key == target_key);
+    let mut merged_context = VersionVector::default();
+    for node in layout.nodes() {
+        let hints =
+            hints_on(cluster, node).into_iter().filter(|(_, hinted)| hinted.key == target_key);
+        let contexts = hints.map(|(_, hinted)| hinted.cells.context());
+        for context in contexts.chain(record(node).map(|record| record.cells.context())) {
+            merged_context.join(context);
+        }
+    }
+    let view = |node: NodeId, rank: Option<u32>| {
+        let record = record(node);
+        let hints =
+            hints_on(cluster, node).into_iter().filter(|(_, hinted)| hinted.key == target_key);
+        KeyReplicaView {
+            node,
+            name: cluster.node_table().name(node),
+            preference_rank: rank,
+            is_up: cluster.machine(node).is_some(),
+            values: record.map_or_else(Vec::new, |record| {
+                record.cells.values().iter().map(|(_, cell)| cell.value.format()).collect()
+            }),
+            is_up_to_date: record
+                .is_some_and(|record| record.cells.context().includes(&merged_context)),
+            hints: hints
+                .map(|(replica, hinted)| {
+                    (cluster.node_table().name(replica), format_values(&hinted.cells))
+                })
+                .collect(),
+        }
+    };
+    let replicas = (1..).zip(&preference.replicas).map(|(rank, node)| view(*node, Some(rank)));
+    let others = preference.fallbacks.iter().map(|node| view(*node, None));
+    let others = others.filter(|view| !view.values.is_empty() || !view.hints.is_empty());
+    let copies: Vec<KeyReplicaView> = replicas.chain(others).collect();
+    let summary = summarize(&copies);
+    Some(KeyReplicasView { key: key.to_string(), position: target_key.position(), copies, summary })
+}
+
+fn summarize(copies: &[KeyReplicaView]) -> String {
+    let replicas = copies.iter().filter(|copy| copy.preference_rank.is_some());
+    let (replica_count, up_to_date_count) =
+        (replicas.clone().count(), replicas.clone().filter(|copy| copy.is_up_to_date).count());
+    if copies.iter().all(|copy| copy.values.is_empty() && copy.hints.is_empty()) {
+        return String::from("This key has not been written.");
+    }
+    let siblings = copies.iter().map(|copy| copy.values.len()).max().unwrap_or(0);
+    let mut summary = match up_to_date_count {
+        0 => format!("None of the {replica_count} replicas is up to date."),
+        _ if up_to_date_count == replica_count => {
+            format!("All {replica_count} replicas are up to date.")
+        }
+        _ => {
+            let stale_names: Vec<&str> = replicas
+                .filter(|copy| !copy.is_up_to_date)
+                .map(|copy| copy.name.as_str())
+                .collect();
+            format!(
+                "{up_to_date_count} of {replica_count} replicas are up to date; stale: {}.",
+                stale_names.join(", ")
+            )
+        }
+    };
+    for copy in copies.iter().filter(|copy| !copy.hints.is_empty()) {
+        let mut targets: Vec<&str> =
+            copy.hints.iter().map(|(replica, _)| replica.as_str()).collect();
+        targets.dedup();
+        summary += &format!(" {} holds a hint for {}.", copy.name, targets.join(", "));
+    }
+    if siblings > 1 {
+        summary += &format!(" Concurrent writes left {siblings} siblings.");
+    }
+    summary
+}
+
+/// The key with the most siblings, else the first divergent key, else the first key. Scans at most
+/// `MAX_SCANNED_RECORDS` records.
+#[must_use]
+pub fn most_divergent_key(cluster: ClusterView<'_, Process>) -> Option<String> {
+    let node_config = node_config(cluster)?;
+    let layout = &node_config.layout;
+    let mut best: Option<(usize, &Record)> = None;
+    let all_records =
+        layout.nodes().filter_map(|node| records(cluster, node)).flat_map(CowMap::iter);
+    for record in all_records.take(MAX_SCANNED_RECORDS as usize) {
+        let sibling_count = record.cells.values().len();
+        let has_same_record = |node: &NodeId| {
+            let stored = records(cluster, *node);
+            let stored = stored.and_then(|stored| stored.get(&record.key));
+            stored.is_some_and(|stored| stored == record)
+        };
+        let divergence = match sibling_count {
+            0 | 1 if layout.preference_list(&record.key).replicas.iter().all(has_same_record) => 0,
+            sibling_count => sibling_count,
+        };
+        if best.is_none_or(|(best_divergence, _)| divergence > best_divergence) {
+            best = Some((divergence, record));
+        }
+    }
+    best.map(|(_, record)| String::from(record.key.text()))
+}
+
+/// Hint counts by holder and intended replica.
+#[must_use]
+pub fn hints(cluster: ClusterView<'_, Process>) -> Vec<HintView> {
+    let mut views: Vec<HintView> = Vec::new();
+    for hint_holder in cluster.nodes() {
+        for (replica, _) in hints_on(cluster, hint_holder) {
+            let is_same_pair =
+                |view: &&mut HintView| view.holder == hint_holder && view.target == replica;
+            match views.iter_mut().find(is_same_pair) {
+                Some(view) => view.count += 1,
+                None => views.push(HintView { holder: hint_holder, target: replica, count: 1 }),
+            }
+        }
+    }
+    views
+}
+
+/// Node pairs whose Merkle trees differ; `None` above `MAX_SCANNED_RECORDS` records.
+#[must_use]
+pub fn merkle_diffs(cluster: ClusterView<'_, Process>) -> Option<Vec<MerkleDiffView>> {
+    let node_config = node_config(cluster)?;
+    let (layout, grace) = (&node_config.layout, node_config.spec.gc_grace);
+    let nodes: Vec<NodeId> = layout.nodes().collect();
+    let record_count: u64 =
+        nodes.iter().filter_map(|node| records(cluster, *node)).map(CowMap::len).sum();
+    if record_count > MAX_SCANNED_RECORDS {
+        return None;
+    }
+    let tree = |node: NodeId, peer: NodeId| {
+        let mut tree = MerkleTree::new(MERKLE_DEPTH);
+        for record in records(cluster, node).into_iter().flat_map(CowMap::iter) {
+            let replicas = layout.preference_list(&record.key).replicas;
+            // Skip expired tombstones, as anti-entropy does.
+            let is_expired = record.is_expired_tombstone(grace, cluster.wall_clock(node));
+            if replicas.contains(&node) && replicas.contains(&peer) && !is_expired {
+                tree.add(record.key.position(), digest(&record.cells));
+            }
+        }
+        tree
+    };
+    let mut diffs = Vec::new();
+    for (index, node) in nodes.iter().enumerate() {
+        for peer in &nodes[index + 1..] {
+            let diff = tree(*node, *peer).difference(&tree(*peer, *node));
+            let mut leaves = diff.map_or_else(Vec::new, |diff| diff.leaves);
+            if !leaves.is_empty() {
+                leaves.sort();
+                let name = |node: NodeId| cluster.node_table().name(node);
+                diffs.push(MerkleDiffView { node: name(*node), peer: name(*peer), leaves });
+            }
+        }
+    }
+    Some(diffs)
+}

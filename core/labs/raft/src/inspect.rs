@@ -1,0 +1,377 @@
+//! View models of Raft replicas and clients.
+
+use super::display::format_op;
+use super::kv::Kv;
+use super::replica::Replica;
+use super::{Config, Process};
+use alloc::format;
+use alloc::string::{String, ToString};
+use alloc::vec::Vec;
+use serde::Serialize;
+use shardlab_base::number::pluralize;
+use shardlab_base::text::bidi::isolate_rtl;
+use shardlab_base::{Duration, NodeId, NodeTable, Role, Time};
+use shardlab_raft::display::format_membership;
+use shardlab_raft::progress::ProgressState;
+use shardlab_raft::{self as raft, EntryData};
+use shardlab_runtime::lab::{ClusterView, CommandGoal};
+
+pub use shardlab_raft::Role as RaftRole;
+
+/// Why an admin command has not completed, or `None` if it has.
+#[must_use]
+pub fn pending_reason(cluster: ClusterView<'_, Process>, goal: &CommandGoal) -> Option<String> {
+    let replica = |node: NodeId| match cluster.machine(node) {
+        Some(Process::Replica(replica)) => Some(&**replica),
+        Some(Process::Client(_)) | None => None,
+    };
+    let running = || cluster.nodes().filter_map(replica);
+    let has_leader = running().any(|member| member.raft().role() == raft::Role::Leader);
+    // The replica with the highest commit index has the most reliable membership.
+    let is_member = |node: NodeId| {
+        let most_advanced = running().max_by_key(|member| member.raft().commit());
+        most_advanced.is_some_and(|member| member.raft().members().contains(node))
+    };
+    let reason = || match has_leader {
+        true => String::from("the leader has not executed it yet"),
+        false => String::from("there is no leader"),
+    };
+    let command = match goal {
+        CommandGoal::Join(node) => match replica(*node) {
+            Some(member) => return member.has_membership_request(*node).then(reason),
+            None => return (!is_member(*node)).then(|| String::from("the node is down")),
+        },
+        CommandGoal::Leave(node) => match replica(*node) {
+            _ if !is_member(*node) => return None,
+            Some(member) if member.is_leaving() => return Some(reason()),
+            Some(_) => return Some(String::from("the node is no longer requesting to leave")),
+            None => return Some(String::from("the node is down")),
+        },
+        CommandGoal::Weight { .. }
+        | CommandGoal::Split(_)
+        | CommandGoal::Merge(_)
+        | CommandGoal::Move { .. } => return None,
+        CommandGoal::Lab(lab_command) => {
+            super::admin::resolve(lab_command.get::<Process>()?, cluster)?
+        }
+    };
+    // Ignore removed replicas: they never hear from the leader that ran the command.
+    let mut members = cluster.nodes().filter(|node| is_member(*node)).filter_map(replica);
+    members.any(|member| member.pending_command() == Some(&command)).then(reason)
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub struct ReplicaView {
+    pub id: NodeId,
+    pub name: String,
+    /// Index of the cluster in the scenario.
+    pub cluster: u32,
+    /// `None` while the node is down.
+    pub role: Option<RaftRole>,
+    pub term: u32,
+    /// The candidate voted for in the current term.
+    pub vote: Option<NodeId>,
+    pub leader: Option<NodeId>,
+    pub membership: MembershipStatus,
+    /// Start and deadline of the election timer, in global simulation time.
+    pub election_timer: Option<(Time, Time)>,
+    /// Earliest start and expiry of the leader lease, in global simulation time.
+    pub lease: Option<(Time, Time)>,
+    /// Responses received as a candidate, and whether each granted its vote.
+    pub votes: Vec<(NodeId, bool)>,
+    pub snapshot_index: u64,
+    pub last_index: u64,
+    pub commit_index: u64,
+    pub applied_index: u64,
+    /// The tail of the log, at most `MAX_VISIBLE_ENTRIES` long.
+    pub entries: Vec<LogEntryView>,
+    /// Replication progress of each peer. Empty unless this replica is the leader.
+    pub progress: Vec<ProgressView>,
+    /// The membership, formatted for display.
+    pub members: String,
+    /// Voters of the old configuration during joint consensus.
+    pub outgoing_voters: Vec<NodeId>,
+    pub voters: Vec<NodeId>,
+    pub learners: Vec<NodeId>,
+    /// Target of the leadership transfer in progress.
+    pub transferee: Option<NodeId>,
+    pub snapshot_bytes_received: Option<u64>,
+    pub key_count: u64,
+    /// The disk lost acknowledged writes. Until readmitted, the replica neither votes nor counts
+    /// towards a quorum.
+    pub awaits_readmission: bool,
+}
+
+impl ReplicaView {
+    #[must_use]
+    pub fn is_leader(&self) -> bool {
+        self.role == Some(RaftRole::Leader)
+    }
+
+    fn empty(id: NodeId, name: &str, cluster: u32) -> Self {
+        Self {
+            id,
+            name: String::from(name),
+            cluster,
+            role: None,
+            term: 0,
+            vote: None,
+            leader: None,
+            membership: MembershipStatus::NonMember,
+            election_timer: None,
+            lease: None,
+            votes: Vec::new(),
+            snapshot_index: 0,
+            last_index: 0,
+            commit_index: 0,
+            applied_index: 0,
+            entries: Vec::new(),
+            progress: Vec::new(),
+            members: String::new(),
+            outgoing_voters: Vec::new(),
+            voters: Vec::new(),
+            learners: Vec::new(),
+            transferee: None,
+            snapshot_bytes_received: None,
+            key_count: 0,
+            awaits_readmission: false,
+        }
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub enum MembershipStatus {
+    Voter,
+    Learner,
+    NonMember,
+}
+
+pub const MAX_VISIBLE_ENTRIES: usize = 64;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub enum EntryKind {
+    Command,
+    Members,
+    /// The first entry of a new leader.
+    NoOp,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct LogEntryView {
+    pub index: u64,
+    pub term: u32,
+    /// Description, such as `put x 1`.
+    pub text: String,
+    pub kind: EntryKind,
+    pub digest: u64,
+}
+
+/// The leader's replication state for one peer.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct ProgressView {
+    pub node: NodeId,
+    pub match_index: u64,
+    pub next_index: u64,
+    /// `probe`, `replicate` or `snapshot`.
+    pub state: &'static str,
+    /// Number of unacknowledged appends.
+    pub in_flight: u32,
+    /// Whether the peer has responded recently.
+    pub active: bool,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct ClientView {
+    pub id: NodeId,
+    /// The replica that receives the next request, if already chosen.
+    pub target: Option<NodeId>,
+    /// Operations in flight or queued.
+    pub pending_ops: u32,
+}
+
+pub fn clients(cluster: ClusterView<'_, Process>) -> impl Iterator<Item = ClientView> {
+    cluster.nodes().filter_map(move |id| match cluster.machine(id)? {
+        Process::Client(client) => Some(ClientView {
+            id,
+            target: client.router().target(),
+            pending_ops: client.pending_count() as u32,
+        }),
+        Process::Replica(_) => None,
+    })
+}
+
+/// All replicas of a cluster, including crashed ones.
+pub fn replicas(cluster: ClusterView<'_, Process>) -> impl Iterator<Item = ReplicaView> {
+    let nodes = cluster.nodes().filter_map(move |id| Some((id, cluster.node_table().get(id)?)));
+    let replicas = nodes.filter(|(_, entry)| entry.role == Role::Replica);
+    replicas.map(move |(id, entry)| {
+        let empty = ReplicaView::empty(id, &entry.name, entry.cluster as u32);
+        match cluster.machine(id) {
+            Some(Process::Replica(replica)) => running_view(cluster, id, replica, empty),
+            Some(Process::Client(_)) | None => crashed_view(cluster, id, empty),
+        }
+    })
+}
+
+fn running_view(
+    cluster: ClusterView<'_, Process>,
+    id: NodeId,
+    replica: &Replica,
+    empty: ReplicaView,
+) -> ReplicaView {
+    let raft = replica.raft();
+    let members = raft.members();
+    // The node's deadlines are relative to its local clock.
+    let local_now = cluster.clock(id);
+    let to_global_time = |local: Time| match local >= local_now {
+        true => cluster.now() + local.since(local_now),
+        false => cluster.now() - Duration(local_now.since(local).0.min(cluster.now().0)),
+    };
+    let election_timer = raft
+        .election_deadline()
+        .map(|until| (to_global_time(raft.election_timer_start()), to_global_time(until)));
+    let log = raft.log();
+    let last_hidden_index = log.last().index.0.saturating_sub(MAX_VISIBLE_ENTRIES as u64);
+    ReplicaView {
+        role: Some(raft.role()),
+        term: raft.term().0,
+        vote: raft.vote(),
+        leader: raft.leader(),
+        membership: match () {
+            () if members.is_voter(id) => MembershipStatus::Voter,
+            () if members.contains(id) => MembershipStatus::Learner,
+            () => MembershipStatus::NonMember,
+        },
+        election_timer,
+        lease: raft.lease_until().map(|until| {
+            let length = raft.config().lease.unwrap_or_default();
+            let until = to_global_time(until);
+            (until - Duration(length.0.min(until.0)), until)
+        }),
+        votes: raft.votes().to_vec(),
+        snapshot_index: log.base().index.0,
+        last_index: log.last().index.0,
+        commit_index: raft.commit().0,
+        applied_index: replica.applied().0,
+        entries: log
+            .iter_from(shardlab_raft::Index(last_hidden_index + 1))
+            .map(|(index, entry)| entry_view(index.0, entry.term.0, &entry.data, entry.digest()))
+            .collect(),
+        progress: raft
+            .progress()
+            .iter()
+            .map(|(node, progress)| ProgressView {
+                node: *node,
+                match_index: progress.matched.0,
+                next_index: progress.next.0,
+                state: match progress.state {
+                    ProgressState::Probe { .. } => "probe",
+                    ProgressState::Replicate => "replicate",
+                    ProgressState::Snapshot { .. } => "snapshot",
+                },
+                in_flight: progress.inflight_count() as u32,
+                active: progress.active,
+            })
+            .collect(),
+        members: format_membership(members, cluster.node_table()),
+        outgoing_voters: members.outgoing.clone(),
+        voters: members.voters.clone(),
+        learners: members.learners.clone(),
+        transferee: raft.transferee(),
+        snapshot_bytes_received: raft.incoming_snapshot().map(|incoming| incoming.offset),
+        key_count: replica.store().items().count() as u64,
+        awaits_readmission: raft.needs_readmission(),
+        ..empty
+    }
+}
+
+/// Builds the view of a crashed node from its durable state.
+fn crashed_view(cluster: ClusterView<'_, Process>, id: NodeId, empty: ReplicaView) -> ReplicaView {
+    let Some(durable) = cluster.durable(id) else { return empty };
+    let log = &durable.log;
+    let last_hidden_index = log.last().index.0.saturating_sub(MAX_VISIBLE_ENTRIES as u64);
+    ReplicaView {
+        term: durable.hard_state.term.0,
+        vote: durable.hard_state.vote,
+        snapshot_index: log.base().index.0,
+        last_index: log.last().index.0,
+        entries: log
+            .iter_from(shardlab_raft::Index(last_hidden_index + 1))
+            .map(|(index, entry)| entry_view(index.0, entry.term.0, &entry.data, entry.digest()))
+            .collect(),
+        ..empty
+    }
+}
+
+fn entry_view(index: u64, term: u32, data: &EntryData<Kv>, digest: u64) -> LogEntryView {
+    let (kind, text) = match data {
+        EntryData::Noop => (EntryKind::NoOp, String::from("no-op of a new leader")),
+        EntryData::Members(members) => match members.voters.len() {
+            1 => (EntryKind::Members, String::from("1 voter")),
+            count => (EntryKind::Members, format!("{count} voters")),
+        },
+        EntryData::Command(command) => {
+            let ops: Vec<String> = command.ops.iter().map(format_op).collect();
+            (EntryKind::Command, ops.join(" and "))
+        }
+    };
+    LogEntryView { index, term, text: isolate_rtl(text), kind, digest }
+}
+
+/// Label-value pairs for the node inspector.
+#[must_use]
+pub fn state_fields(process: &Process, nodes: &NodeTable) -> Vec<(String, String)> {
+    let field = |label: &str, value: String| (String::from(label), value);
+    match process {
+        Process::Replica(replica) => replica_fields(replica, nodes),
+        Process::Client(client) => {
+            let target = client.router().target();
+            let target =
+                target.map_or_else(|| String::from("any replica"), |node| nodes.name(node));
+            alloc::vec![
+                field("Target", target),
+                field("Pending operations", client.pending_count().to_string()),
+            ]
+        }
+    }
+}
+
+fn replica_fields(replica: &Replica, nodes: &NodeTable) -> Vec<(String, String)> {
+    let raft = replica.raft();
+    let field = |label: &str, value: String| (String::from(label), value);
+    let name =
+        |node: Option<NodeId>| node.map_or_else(|| String::from("none"), |node| nodes.name(node));
+    let mut fields = alloc::vec![
+        field("Role", String::from(raft.role().name())),
+        field("Term", raft.term().0.to_string()),
+        field("Voted for", name(raft.vote())),
+        field("Leader", name(raft.leader())),
+        field("Log", format!("{} to {}", raft.log().base().index.0 + 1, raft.log().last().index.0)),
+        field("Committed", raft.commit().0.to_string()),
+        field("Applied", replica.applied().0.to_string()),
+        field("Members", format_membership(raft.members(), nodes)),
+        field("Stored", pluralize(replica.store().items().count(), "key")),
+        field("Client sessions", replica.store().session_count().to_string()),
+    ];
+    if raft.needs_readmission() {
+        let text =
+            "lost acknowledged data; neither votes nor counts toward a quorum until readmitted";
+        fields.push(field("Excluded", String::from(text)));
+    }
+    for (node, progress) in raft.progress() {
+        let text = format!("matchIndex {}, nextIndex {}", progress.matched.0, progress.next.0);
+        fields.push((format!("Progress of {}", nodes.name(*node)), text));
+    }
+    fields
+}
+
+#[must_use]
+pub fn describe_disk(_: &Config, durable: &raft::Durable<Kv>) -> Option<String> {
+    let (snapshot_index, last_index) = (durable.log.base().index.0, durable.log.last().index.0);
+    Some(match snapshot_index {
+        0 => format!("{last_index} entries"),
+        snapshot_index => {
+            format!("snapshot up to index {snapshot_index}, log up to index {last_index}")
+        }
+    })
+}

@@ -1,0 +1,285 @@
+//! Builds view models from the state of a ring cluster.
+
+use super::build::RingCluster;
+use super::display::task_text;
+use super::machine::{Config, Durable};
+use super::map::TableEdit;
+use super::{ClusterMap, MigrationPhase, Process, RingMemberStatus, TopologyTask};
+use alloc::collections::BTreeMap;
+use alloc::format;
+use alloc::string::{String, ToString};
+use alloc::vec::Vec;
+use shardlab_base::number::pluralize;
+use shardlab_base::{NodeId, NodeTable};
+use shardlab_placement::PlacementMap;
+use shardlab_runtime::lab::{
+    ClusterView, CommandGoal, MemberStatus, MemberView, PlacementView, StreamView,
+};
+
+/// Describes the topology change in progress according to `cluster_map`.
+#[must_use]
+pub fn activity(cluster_map: &ClusterMap, nodes: &NodeTable) -> String {
+    match (cluster_map.phase, &cluster_map.task) {
+        (MigrationPhase::Streaming | MigrationPhase::Draining, Some(task)) => {
+            task_text(task, nodes)
+        }
+        _ => String::from("steady"),
+    }
+}
+
+/// Label-value pairs for the node inspector.
+#[must_use]
+pub fn state_rows(process: &Process, nodes: &NodeTable) -> Vec<(String, String)> {
+    let line = |label: &str, value: String| (String::from(label), value);
+    let mut lines = Vec::new();
+    match process {
+        Process::Storage(storage) => {
+            let cluster_map = storage.cluster_map();
+            lines.push(line("Cluster map", format!("epoch {}", cluster_map.epoch)));
+            lines.push(line("Topology", activity(cluster_map, nodes)));
+            lines.push(line("Stored", pluralize(storage.key_count(), "key")));
+            lines.push(line("Pending writes", storage.pending_writes().to_string()));
+            for progress in storage.progress() {
+                let to = nodes.name(progress.to);
+                let text = format!(
+                    "{} acknowledged, {} unsent",
+                    pluralize(progress.keys, "key"),
+                    progress.remaining
+                );
+                lines.push((format!("Stream to {to}"), text));
+            }
+        }
+        Process::Controller(controller) => {
+            let cluster_map = controller.cluster_map();
+            lines.push(line("Map epoch", cluster_map.epoch.to_string()));
+            lines.push(line("Topology", activity(cluster_map, nodes)));
+            let names = |ids: &mut dyn Iterator<Item = NodeId>| {
+                let names: Vec<String> = ids.map(|node| nodes.name(node)).collect();
+                if names.is_empty() { String::from("none") } else { names.join(", ") }
+            };
+            lines.push(line("Waiting for", names(&mut controller.pending_nodes().iter().copied())));
+            let suspects = cluster_map.ownership.members().iter();
+            let suspects = suspects.filter(|m| m.status == RingMemberStatus::Suspected);
+            lines.push(line("Suspected", names(&mut suspects.map(|member| member.node))));
+            let queued = controller.tasks().map(|task| match controller.blockers_of(task) {
+                Some(blockers) => {
+                    let blockers = names(&mut blockers.iter().copied());
+                    format!("{} (blocked by {blockers})", task_text(task, nodes))
+                }
+                None => task_text(task, nodes),
+            });
+            let queued: Vec<String> = queued.collect();
+            if !queued.is_empty() {
+                lines.push(line("Queued tasks", queued.join(", ")));
+            }
+        }
+        Process::Client(client) => {
+            lines.push(line(
+                "Cluster map",
+                format!("epoch {}", client.router().cluster_map().epoch),
+            ));
+            lines.push(line("In flight", pluralize(client.pending_count(), "request")));
+        }
+    }
+    lines
+}
+
+/// Summarizes the disk of a node that is down.
+#[must_use]
+pub fn disk_summary(_: &Config, durable: &Durable) -> Option<String> {
+    Some(pluralize(durable.disk.items.len(), "key"))
+}
+
+/// The controller's map, read from its disk if it is down.
+#[must_use]
+pub fn current_cluster_map<'w>(
+    cluster: ClusterView<'w, Process>,
+    state: &'w RingCluster,
+) -> Option<&'w ClusterMap> {
+    if let Some(Process::Controller(controller)) = cluster.machine(state.controller) {
+        return Some(controller.cluster_map());
+    }
+    let persistent = cluster.durable(state.controller)?.controller_state.as_ref();
+    Some(persistent.map_or(&*state.cluster_map, |persistent| &*persistent.cluster_map))
+}
+
+#[must_use]
+pub fn placement_view(
+    cluster: ClusterView<'_, Process>,
+    state: &RingCluster,
+) -> Option<PlacementView> {
+    let cluster_map = current_cluster_map(cluster, state)?;
+    let busy = cluster_map.task.is_some()
+        && matches!(cluster_map.phase, MigrationPhase::Streaming | MigrationPhase::Draining);
+    Some(PlacementView {
+        epoch: cluster_map.epoch,
+        activity: busy.then(|| activity(cluster_map, cluster.node_table())),
+        // Show a joining node's tokens while it is still streaming.
+        points: cluster_map
+            .next_ownership
+            .as_ref()
+            .unwrap_or(&cluster_map.ownership)
+            .points()
+            .to_vec(),
+        slot_runs: segments(cluster_map.ownership.placement()),
+        members: members(cluster_map),
+        streams: streams(cluster),
+    })
+}
+
+/// Why a command has not taken effect; `None` if it has.
+#[must_use]
+pub fn pending_reason(
+    cluster: ClusterView<'_, Process>,
+    state: &RingCluster,
+    goal: &CommandGoal,
+) -> Option<String> {
+    let cluster_map = current_cluster_map(cluster, state)?;
+    let is_pending = match goal {
+        CommandGoal::Join(node) => cluster_map.ownership.member(*node).is_none(),
+        CommandGoal::Leave(node) => cluster_map.ownership.member(*node).is_some(),
+        CommandGoal::Weight { node, weight } => {
+            cluster_map.ownership.member(*node).is_some_and(|member| member.weight != *weight)
+        }
+        CommandGoal::Split(_) | CommandGoal::Merge(_) | CommandGoal::Move { .. } => {
+            goal_edit(goal).is_some_and(|edit| cluster_map.ownership.edited(&edit).is_some())
+        }
+        CommandGoal::Lab(_) => false,
+    };
+    if !is_pending {
+        return None;
+    }
+    let matches_goal = |task: &TopologyTask| match (task, goal) {
+        (TopologyTask::Join { node, .. }, CommandGoal::Join(other))
+        | (TopologyTask::Leave(node), CommandGoal::Leave(other)) => node == other,
+        (
+            TopologyTask::Weight { node, weight },
+            CommandGoal::Weight { node: other, weight: goal_weight },
+        ) => (node, weight) == (other, goal_weight),
+        (TopologyTask::Edit(edit), _) => goal_edit(goal).as_ref() == Some(edit),
+        _ => false,
+    };
+    let Some(Process::Controller(controller)) = cluster.machine(state.controller) else {
+        return Some(String::from("the controller is down"));
+    };
+    if cluster_map.task.as_ref().is_some_and(matches_goal) {
+        return Some(String::from("the change is in progress"));
+    }
+    let Some(task) = controller.tasks().find(|task| matches_goal(task)) else {
+        // A later edit may have undone this one, whereas membership changes persist.
+        return goal_edit(goal)
+            .is_none()
+            .then(|| String::from("the controller has not received the request"));
+    };
+    if matches!(task, TopologyTask::Leave(_)) && cluster_map.ownership.members().len() == 1 {
+        return Some(String::from("no node would remain to hold the keys"));
+    }
+    let blockers = controller.blockers_of(task).unwrap_or_default();
+    let blockers: Vec<String> =
+        blockers.iter().map(|node| cluster.node_table().name(*node)).collect();
+    Some(match blockers.is_empty() {
+        true => String::from("the change is queued"),
+        false => format!("the change is blocked by {}", blockers.join(", ")),
+    })
+}
+
+fn goal_edit(goal: &CommandGoal) -> Option<TableEdit> {
+    Some(match goal {
+        CommandGoal::Split(key) => TableEdit::Split(key.clone()),
+        CommandGoal::Merge(key) => TableEdit::Merge(key.clone()),
+        CommandGoal::Move { key, to: node } => TableEdit::Assign { key: key.clone(), node: *node },
+        CommandGoal::Join(_)
+        | CommandGoal::Leave(_)
+        | CommandGoal::Weight { .. }
+        | CommandGoal::Lab(_) => return None,
+    })
+}
+
+/// Current members, plus the joining node if any.
+fn members(cluster_map: &ClusterMap) -> BTreeMap<NodeId, MemberView> {
+    let nodes: Vec<NodeId> =
+        cluster_map.ownership.members().iter().map(|member| member.node).collect();
+    // Computes all shares in one pass over the ring.
+    let shares = cluster_map.ownership.placement().shares_ppm(&nodes);
+    let mut members = BTreeMap::new();
+    for (member, share) in cluster_map.ownership.members().iter().zip(shares) {
+        let status = member_status(cluster_map, member.node);
+        let (may_leave, weight) = (true, member.weight);
+        members.insert(member.node, MemberView { status, may_leave, weight, share });
+    }
+    if let Some(TopologyTask::Join { node: joining, .. }) = &cluster_map.task
+        && !members.contains_key(joining)
+    {
+        let status = member_status(cluster_map, *joining);
+        let member = MemberView { status, may_leave: false, weight: 100, share: 0 };
+        members.insert(*joining, member);
+    }
+    members
+}
+
+fn member_status(cluster_map: &ClusterMap, node: NodeId) -> MemberStatus {
+    match (cluster_map.phase, &cluster_map.task) {
+        (MigrationPhase::Streaming, Some(TopologyTask::Join { node: joining, .. }))
+            if *joining == node =>
+        {
+            MemberStatus::Joining
+        }
+        (
+            MigrationPhase::Streaming | MigrationPhase::Draining,
+            Some(TopologyTask::Leave(leaving)),
+        ) if *leaving == node => MemberStatus::Leaving,
+        _ => match cluster_map.ownership.member(node).map(|member| member.status) {
+            Some(RingMemberStatus::Serving) => MemberStatus::Serving,
+            Some(RingMemberStatus::CatchingUp) => MemberStatus::Behind,
+            Some(RingMemberStatus::Suspected) => MemberStatus::Suspected,
+            None => MemberStatus::NonMember,
+        },
+    }
+}
+
+/// More segments than this cannot be drawn legibly.
+const MAX_SEGMENTS: usize = 512;
+
+/// Owner and length of each table segment. Adjacent slots with one owner are merged; range
+/// boundaries are preserved.
+fn segments(placement: &PlacementMap) -> Vec<(NodeId, u32)> {
+    let mut segments: Vec<(NodeId, u32)> = Vec::new();
+    if let PlacementMap::Range(range) = placement {
+        segments.extend(range.partitions().iter().map(|segment| (segment.node, 1)));
+    } else if matches!(placement, PlacementMap::Slots(_) | PlacementMap::Layered(_)) {
+        for node in placement.partition_owners() {
+            match segments.last_mut() {
+                Some((last, count)) if last == node => *count += 1,
+                _ => segments.push((*node, 1)),
+            }
+        }
+    }
+    if segments.len() > MAX_SEGMENTS { Vec::new() } else { segments }
+}
+
+fn streams(cluster: ClusterView<'_, Process>) -> Vec<StreamView> {
+    let mut streams = Vec::new();
+    for from in cluster.nodes() {
+        let Some(Process::Storage(storage)) = cluster.machine(from) else { continue };
+        let now = cluster.clock(from);
+        for progress in storage.progress() {
+            let elapsed_micros = now.since(progress.started_at).0.max(1);
+            streams.push(StreamView {
+                from,
+                to: progress.to,
+                keys: progress.keys,
+                bytes: progress.bytes,
+                remaining: progress.remaining,
+                rate: (u128::from(progress.bytes) * 1_000_000 / u128::from(elapsed_micros)) as u64,
+            });
+        }
+    }
+    // Hide finished streams that only await the end of the phase.
+    streams.retain(|stream| {
+        stream.remaining > 0
+            || cluster
+                .in_flight(stream.from, stream.to)
+                .any(|message| message.kind() == super::message::BATCH_KIND)
+    });
+    streams
+}

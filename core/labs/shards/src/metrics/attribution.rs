@@ -1,0 +1,99 @@
+//! Attributes operations and CPU time to keys. A message's time is divided evenly among its
+//! entries.
+
+use super::{ShardMetrics, ledger_id};
+use crate::chunk::MigrationChunk;
+use crate::configuration::ShardId;
+use crate::{Message, ShardCommand};
+use alloc::vec::Vec;
+use shardlab_base::{Duration, Time};
+use shardlab_raft::host::{GroupId, GroupMessage};
+use shardlab_raft::{Body, EntryData};
+use shardlab_runtime::client::Outcome;
+use shardlab_runtime::metric::CommonMetrics;
+use shardlab_storage::Key;
+
+/// One element per unit of work; `None` for an entry without a key.
+fn keys(message: &Message) -> Vec<Option<&Key>> {
+    fn chunk_keys(chunk: &MigrationChunk) -> impl Iterator<Item = Option<&Key>> {
+        chunk.items.iter().map(|item| Some(&item.key))
+    }
+    let mut keys = Vec::new();
+    match message {
+        Message::Request(_, request) => keys.push(Some(&request.operation.key)),
+        Message::Forward(forwarded) => keys.push(Some(&forwarded.request.operation.key)),
+        Message::Fetch { key, .. } => keys.push(Some(key)),
+        Message::Chunk(chunk) => keys.extend(chunk_keys(chunk)),
+        Message::Raft(envelope) => {
+            for (_, item) in envelope.items.iter() {
+                let GroupMessage::Raft(message) = item else { continue };
+                let Body::Append { entries, .. } = &message.body else { continue };
+                keys.extend(entries.iter().map(|entry| match &entry.data {
+                    EntryData::Command(ShardCommand::Client(request)) => {
+                        Some(&request.operation.key)
+                    }
+                    EntryData::Command(ShardCommand::Install(chunk)) => {
+                        chunk_keys(chunk).next().flatten()
+                    }
+                    _ => None,
+                }));
+            }
+        }
+        _ => {}
+    }
+    keys
+}
+
+impl ShardMetrics {
+    pub(super) fn record_operation(
+        &mut self,
+        (group, shard): (GroupId, ShardId),
+        outcome: &Outcome,
+        at: Time,
+        common: &mut CommonMetrics,
+    ) {
+        let written = if let Outcome::Written(item) = outcome { Some(item) } else { None };
+        let bytes = match outcome {
+            Outcome::Written(item) | Outcome::Found(item) => item.bytes(),
+            Outcome::Rows(rows) => rows.bytes(),
+            _ => 0,
+        };
+        match outcome {
+            // Divide the bytes among the scanned shards.
+            Outcome::Rows(rows) => {
+                for shard_index in &rows.partitions {
+                    self.heat.record_access(
+                        at,
+                        ShardId(*shard_index as u16),
+                        false,
+                        bytes / rows.partitions.len() as u64,
+                    );
+                }
+            }
+            _ => self.heat.record_access(at, shard, written.is_some(), bytes),
+        }
+        self.record_key_access(shard, outcome, at);
+        if let Some(item) = written {
+            self.on_written(&item.key, at);
+            common.ledger.record_replica(ledger_id(group), item, at);
+        }
+    }
+
+    pub fn record_cpu(&mut self, message: &Message, elapsed: Duration, at: Time) {
+        let (keys, mut remaining_micros) = (keys(message), elapsed.0);
+        for (remaining_keys, key) in (1..=keys.len() as u64).rev().zip(keys) {
+            let share = Duration(remaining_micros / remaining_keys);
+            remaining_micros -= share.0;
+            let Some((key, config)) = key.zip(self.latest_config()) else {
+                self.overhead.0 += share.0;
+                continue;
+            };
+            let (shard, by_range) = (config.shard(key), config.regions.is_some());
+            self.heat.record_cpu(at, shard, share);
+            if by_range {
+                self.key_heat.record_cpu(at, key.text().into(), share);
+            }
+        }
+        self.overhead.0 += remaining_micros;
+    }
+}

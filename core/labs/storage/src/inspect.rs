@@ -1,0 +1,206 @@
+//! UI views of a storage engine's structure and amplification.
+
+use super::Process;
+use super::amplification::{self, ExpectedAmplification};
+use super::machine::{EngineDisk, EngineNodeConfig};
+use alloc::format;
+use alloc::rc::Rc;
+use alloc::string::{String, ToString};
+use alloc::vec::Vec;
+use serde::Serialize;
+use shardlab_base::number::Number;
+use shardlab_base::{NodeTable, Time};
+use shardlab_runtime::lab::{LabView, MetricsCollector};
+use shardlab_storage::disk::btree::page::PageKind;
+use shardlab_storage::disk::files::{Block, BlockAddr, PAGE_FILE};
+use shardlab_storage::disk::{Btree, DiskEngine, Files, Lsm};
+
+fn bytes(count: u64) -> String {
+    Number::bytes(count).format()
+}
+
+/// Label-value pairs for the node inspector.
+#[must_use]
+pub fn state_fields(process: &Process, _: &NodeTable) -> Vec<(String, String)> {
+    let (workers, busy) = process.workers();
+    let line = |label: &str, value: String| (String::from(label), value);
+    let mut rows = Vec::from([
+        line("Busy workers", format!("{busy} of {workers}")),
+        line("Disk usage", bytes(process.files().bytes())),
+    ]);
+    match process.engine() {
+        DiskEngine::Lsm(lsm) => {
+            rows.push(line("Memtable", bytes(lsm.memtables().0.bytes)));
+            rows.push(line("Levels", lsm.levels().runs.len().to_string()));
+        }
+        DiskEngine::Btree(tree) => {
+            rows.push(line("Pages", tree.root_and_page_count().1.to_string()));
+            rows.push(line("Dirty pages", tree.pool().dirty_pages.to_string()));
+        }
+    }
+    rows
+}
+
+#[must_use]
+pub fn describe_disk(_: &Rc<EngineNodeConfig>, disk: &EngineDisk) -> Option<String> {
+    Some(bytes(disk.files.bytes()))
+}
+
+/// `(part, total)`: usage and capacity, or completed and total work.
+pub type PartOfTotal = (u64, u64);
+
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub struct EngineView {
+    pub name: String,
+    pub kind: &'static str,
+    pub is_up: bool,
+    /// `None` while the node is down.
+    pub layout: Option<EngineLayout>,
+    /// Logged since the last flush or checkpoint began.
+    pub wal_bytes: u64,
+    /// Workers blocked by a write stall.
+    pub stalled_writes: usize,
+    /// With MVCC: the number of versions, and the GC watermark's lag in writes.
+    pub versions: Option<(u64, u32)>,
+    /// Write, read and space amplification.
+    pub measured: [Option<Number>; 3],
+    pub expected: Option<ExpectedAmplification>,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub enum EngineLayout {
+    Lsm(LsmView),
+    Btree(BtreeView),
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub struct LsmView {
+    /// Bytes used and capacity.
+    pub memtable: PartOfTotal,
+    /// Progress of flushing the immutable memtable.
+    pub flush: Option<PartOfTotal>,
+    pub levels: Vec<LsmLevelView>,
+    /// Source level and progress of the running compaction.
+    pub compaction: Option<(usize, PartOfTotal)>,
+    /// Bytes used and capacity.
+    pub cache: PartOfTotal,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub struct LsmLevelView {
+    /// Sorted runs, newest first. Per table: its size in bytes and whether it is being compacted.
+    pub runs: Vec<Vec<(u64, bool)>>,
+    /// Current size and target size, if any.
+    pub bytes: (u64, Option<u64>),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub enum PageState {
+    /// On disk only.
+    Cold,
+    Cached,
+    Dirty,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub struct BtreeView {
+    /// Pages by level from the root, in key order, with their fill factor in thousandths.
+    pub levels: Vec<Vec<(u32, PageState)>>,
+    /// Cached pages and capacity.
+    pub cache: PartOfTotal,
+    /// Completed and total steps of the running checkpoint.
+    pub checkpoint: Option<PartOfTotal>,
+}
+
+fn lsm(tree: &Lsm) -> LsmView {
+    let (memtable, _) = tree.memtables();
+    let (config, compaction) = (tree.config(), tree.compaction_progress());
+    let inputs = compaction.map(|(plan, ..)| &plan.inputs);
+    let is_compacting =
+        |file: u32| inputs.is_some_and(|tables| tables.iter().any(|it| it.file == file));
+    let levels = tree.levels().runs.iter().enumerate().map(|(level, runs)| {
+        let tables = |run: &shardlab_storage::disk::lsm::levels::SortedRun| {
+            run.iter().map(|table| (table.bytes, is_compacting(table.file))).collect()
+        };
+        let capacity = config.level_capacity(level);
+        LsmLevelView {
+            runs: runs.iter().map(tables).collect(),
+            bytes: (tree.levels().bytes(level), capacity),
+        }
+    });
+    LsmView {
+        memtable: (memtable.bytes, config.memtable_bytes),
+        flush: tree.flush_progress(),
+        levels: levels.collect(),
+        compaction: compaction.map(|(plan, done, total)| (plan.source_level, (done, total))),
+        cache: (tree.cached_bytes(), config.cache_bytes),
+    }
+}
+
+fn btree(tree: &Btree, files: &Files) -> BtreeView {
+    let pool = tree.pool();
+    let mut levels = Vec::new();
+    let mut row = Vec::from([tree.root_and_page_count().0]);
+    while !row.is_empty() {
+        let (mut level, mut next_row) = (Vec::new(), Vec::new());
+        for id in &row {
+            let (page, state) = match pool.peek(*id) {
+                Some((page, true)) => (page, PageState::Dirty),
+                Some((page, false)) => (page, PageState::Cached),
+                None => match files.block(BlockAddr { file: PAGE_FILE, block: *id }) {
+                    Some(Block::Page(page)) => (&**page, PageState::Cold),
+                    _ => continue,
+                },
+            };
+            let fill = page.used_bytes() * 1_000 / u64::from(page.size.max(1));
+            level.push((fill.min(1_000) as u32, state));
+            if let PageKind::Inner(children) = &page.kind {
+                next_row.extend(children.iter().map(|(_, id)| *id));
+            }
+        }
+        levels.push(level);
+        // Limit the depth, because corrupt pages may form a cycle.
+        row = if levels.len() < 16 { next_row } else { Vec::new() };
+    }
+    let checkpoint = tree
+        .checkpoint()
+        .map(|it| (u64::from(it.total_steps - it.remaining_steps()), u64::from(it.total_steps)));
+    let cache = (pool.len() as u64, pool.capacity() as u64);
+    BtreeView { levels, cache, checkpoint: checkpoint }
+}
+
+#[must_use]
+pub fn engine(view: LabView<'_, Process>) -> Option<EngineView> {
+    let spec = view.spec.kind.get::<Process>()?;
+    let node = view.cluster.nodes().next()?;
+    let (process, metrics) = (view.cluster.machine(node), view.lab_metrics()?);
+    let (layout, wal_bytes, stalled_writes) = match process.map(|it| (it.engine(), it.files())) {
+        Some((DiskEngine::Lsm(tree), _)) => {
+            (Some(EngineLayout::Lsm(lsm(tree))), tree.wal_bytes(), tree.stalled_writes())
+        }
+        Some((DiskEngine::Btree(tree), files)) => {
+            (Some(EngineLayout::Btree(btree(tree, files))), tree.wal_bytes(), tree.stalled_writes())
+        }
+        None => (None, 0, 0),
+    };
+    let metric_names = ["write-amplification", "read-amplification", "space-amplification"];
+    let clusters = core::iter::once(metrics);
+    let entry_bytes =
+        u64::from(spec.workload.value_bytes) + u64::from(shardlab_storage::disk::entry::KEY_BYTES);
+    Some(EngineView {
+        name: view.spec.name.clone(),
+        kind: spec.title(),
+        is_up: process.is_some(),
+        layout,
+        wal_bytes,
+        stalled_writes,
+        versions: process
+            .and_then(Process::mvcc)
+            .map(|it| (it.versions(), it.last_acked_ts() - it.watermark())),
+        measured: metric_names.map(|name| MetricsCollector::aggregate(name, &clusters, Time::ZERO)),
+        // The formulas do not model multiple versions.
+        expected: process
+            .filter(|_| !spec.workload.mvcc)
+            .map(|it| amplification::expected(it.engine(), &spec.engine, entry_bytes)),
+    })
+}

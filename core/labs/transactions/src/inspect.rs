@@ -1,0 +1,380 @@
+//! View models of a database's transactions and row versions. Positions in time are step indexes.
+
+use super::Process;
+use super::database::Database;
+use super::explain::SessionLockView;
+use super::history::{History, TransactionStatus};
+use super::level;
+use super::machine::{Config, DatabaseDisk};
+use super::message::{ConflictDetail, StepResult};
+use super::step::SessionStep;
+use super::verdict::AnomalyFinding;
+use alloc::format;
+use alloc::string::{String, ToString};
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+use serde::Serialize;
+use shardlab_base::{NodeId, NodeTable, Time};
+use shardlab_check::isolation::weakest;
+pub use shardlab_raft::Role;
+use shardlab_runtime::lab::{ClusterView, LabView};
+
+fn format_rows<'r>(rows: impl Iterator<Item = (&'r Arc<str>, i64)>) -> String {
+    let rows: Vec<String> = rows.map(|(name, value)| format!("{name} = {value}")).collect();
+    if rows.is_empty() { String::from("no rows") } else { rows.join(", ") }
+}
+
+/// A node's state as label-value pairs.
+#[must_use]
+pub fn describe_state(process: &Process, _: &NodeTable) -> Vec<(String, String)> {
+    let mut lines = Vec::new();
+    let database = match process {
+        Process::Database(database) => &**database,
+        Process::Replica(replica) => {
+            let raft = replica.raft();
+            let role = format!("{}, term {}", raft.role().name(), raft.term().0);
+            lines.push((String::from("Role"), role));
+            let Some(database) = replica.database() else {
+                let rows = replica.table().rows.iter().map(|(name, value)| (name, *value));
+                lines.push((String::from("Committed"), format_rows(rows)));
+                return lines;
+            };
+            database
+        }
+        Process::SessionClients(clients) => {
+            let waiting = clients.pending_steps().to_string();
+            return Vec::from([(String::from("Unacknowledged steps"), waiting)]);
+        }
+        Process::Clients(clients) => {
+            let waiting = clients.waiting_count().to_string();
+            return Vec::from([(String::from("Clients awaiting a response"), waiting)]);
+        }
+    };
+    lines.push((String::from("Committed"), format_rows(database.rows())));
+    for (name, is_open, blocked_step) in database.sessions() {
+        let activity = match blocked_step {
+            Some(step) => format!("blocked at \"{}\"", step.text()),
+            None if is_open => String::from("idle in transaction"),
+            None => String::from("idle"),
+        };
+        lines.push((String::from(&**name), activity));
+    }
+    lines
+}
+
+/// Describes the durable state of a node that is down.
+#[must_use]
+pub fn describe_disk(config: &Config, durable: &DatabaseDisk) -> Option<String> {
+    match config {
+        Config::Database(_) => {
+            Some(format_rows(durable.rows.iter().map(|(name, value)| (name, *value))))
+        }
+        Config::Replica(_) => {
+            Some(format!("Raft log up to index {}", durable.log.log.last().index.0))
+        }
+        Config::Clients(_) | Config::SessionClients(_) => None,
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub struct DatabaseView {
+    pub name: String,
+    /// Product and level keywords: `mysql repeatable-read`.
+    pub isolation: (&'static str, &'static str),
+    /// In order of first appearance.
+    pub sessions: Vec<Arc<str>>,
+    /// In order of first execution.
+    pub steps: Vec<SessionStepView>,
+    pub transactions: Vec<TxnSpanView>,
+    pub rows: Vec<VersionChainView>,
+    /// Anomalies, most severe first.
+    pub findings: Vec<AnomalyFinding>,
+    pub is_serializable: bool,
+    /// The weakest isolation levels that the history violates.
+    pub weakest_violated: Vec<&'static str>,
+    /// The latest conflict that aborted a workload client.
+    pub conflict: Option<String>,
+    /// Numbers of workload clients and of their commits.
+    pub clients: Option<(u32, u64)>,
+    /// Empty if the database is not replicated.
+    pub replicas: Vec<DatabaseReplicaView>,
+    pub locks: Vec<SessionLockView>,
+    /// The session with the oldest snapshot, and the first step whose commit it cannot see.
+    /// Versions superseded before that step can be garbage-collected.
+    pub watermark: Option<(Arc<str>, u32)>,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub struct DatabaseReplicaView {
+    pub name: String,
+    /// `None` if the node is down.
+    pub role: Option<Role>,
+    /// Index of the last applied log entry.
+    pub applied: u64,
+}
+
+fn replicas(cluster: ClusterView<'_, Process>) -> Vec<DatabaseReplicaView> {
+    let replica_view = |node: NodeId| {
+        let is_replica = matches!(cluster.config(node), Some(Config::Replica(_)));
+        let replica = match cluster.machine(node) {
+            Some(Process::Replica(replica)) => Some(replica),
+            _ => None,
+        };
+        is_replica.then(|| DatabaseReplicaView {
+            name: cluster.node_table().name(node),
+            role: replica.map(|it| it.raft().role()),
+            applied: replica.map_or(0, |it| it.applied()),
+        })
+    };
+    cluster.nodes().filter_map(replica_view).collect()
+}
+
+/// A transaction's extent, in step indexes.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub struct TxnSpanView {
+    pub session: usize,
+    /// The session name, numbered from its second transaction on.
+    pub name: String,
+    pub start_step: u32,
+    pub end_step: Option<u32>,
+    pub status: TransactionStatus,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub struct SessionStepView {
+    /// Index into `DatabaseView::sessions`.
+    pub session: usize,
+    /// Index into `DatabaseView::transactions`.
+    pub transaction: Option<usize>,
+    pub at: Time,
+    /// Sequence number of the event that reported the result.
+    pub seq: u32,
+    pub step: SessionStep,
+    pub result: StepResult,
+    pub blocked_by: Vec<Arc<str>>,
+    /// The step at which this one completed; `None` while blocked.
+    pub completed_at: Option<u32>,
+    /// Versions returned, as (row index, version index).
+    pub reads: Vec<(usize, usize)>,
+    pub writes: Vec<(usize, usize)>,
+    /// Versions examined, whether or not they matched the predicate.
+    pub examined: Vec<(usize, usize)>,
+    pub conflict: ConflictDetail,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub struct VersionChainView {
+    pub name: Arc<str>,
+    /// Oldest first.
+    pub versions: Vec<RowVersionView>,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub struct RowVersionView {
+    /// `None` for a deletion.
+    pub value: Option<i64>,
+    /// Transaction index; `None` for an initial version.
+    pub writer: Option<usize>,
+    /// The step that wrote the version.
+    pub written_at: u32,
+    /// The step at which the version was committed or rolled back.
+    pub resolved_at: Option<u32>,
+    /// The step at which a newer version was committed.
+    pub superseded_at: Option<u32>,
+    pub status: TransactionStatus,
+}
+
+#[must_use]
+pub fn database(view: LabView<'_, Process>) -> Option<DatabaseView> {
+    let (spec, metrics) = (view.spec.kind.get::<Process>()?, view.lab_metrics()?);
+    let (history, verdict) = (&metrics.history, &metrics.verdict);
+    let mut sessions: Vec<Arc<str>> = Vec::new();
+    let mut session_index = |name: &Arc<str>| {
+        sessions.iter().position(|existing| existing == name).unwrap_or_else(|| {
+            sessions.push(name.clone());
+            sessions.len() - 1
+        })
+    };
+    let chains = VersionChains::new(history);
+    let steps = history.steps.iter().map(|record| {
+        let outcome = &record.outcome;
+        SessionStepView {
+            session: session_index(&outcome.session),
+            transaction: record.transaction.map(|index| index as usize),
+            at: record.at,
+            seq: record.seq,
+            step: outcome.step.clone(),
+            result: outcome.result.clone(),
+            blocked_by: record.blocked_by.clone(),
+            completed_at: record.completed_at,
+            reads: chains.read(history, record),
+            writes: chains.writes(history, record),
+            examined: chains.examined(history, record),
+            conflict: outcome.conflict.clone(),
+        }
+    });
+    let steps = steps.collect();
+    let spans = history.transactions.iter().map(|txn| TxnSpanView {
+        session: session_index(&txn.session),
+        name: match txn.ordinal {
+            1 => String::from(&*txn.session),
+            ordinal => format!("{} ({ordinal})", txn.session),
+        },
+        start_step: txn.start_step,
+        end_step: txn.end_step,
+        status: txn.status,
+    });
+    let transactions = spans.collect();
+    let (product, keyword) = level::name(spec.level);
+    let open_database = metrics.primary.filter(|_| spec.workload.is_none()).and_then(|node| {
+        match view.cluster.machine(node)? {
+            Process::Database(database) => Some(&**database),
+            Process::Replica(replica) => replica.database(),
+            Process::Clients(_) | Process::SessionClients(_) => None,
+        }
+    });
+    let (client, reason) = &metrics.workload.last_conflict;
+    Some(DatabaseView {
+        name: view.spec.name.clone(),
+        isolation: (product.keyword(), keyword),
+        sessions,
+        steps,
+        transactions,
+        rows: chains.rows,
+        findings: verdict.findings.clone(),
+        clients: spec.workload.map(|workload| (workload.clients, metrics.workload.committed)),
+        weakest_violated: weakest(&verdict.violated_levels),
+        conflict: reason.text.as_ref().map(|reason| format!("client {}: {reason}", client + 1)),
+        replicas: replicas(view.cluster),
+        locks: open_database.map(Database::locks).unwrap_or_default(),
+        watermark: open_database.and_then(|database| watermark(database, history)),
+        is_serializable: !verdict.violated_levels.contains(&"serializable"),
+    })
+}
+
+fn watermark(database: &Database, history: &History) -> Option<(Arc<str>, u32)> {
+    let (holder, committed_later) = database.engine.watermark_holder()?;
+    let first_invisible_step =
+        committed_later.iter().filter_map(|id| history.transaction_by_id(id.0)?.end_step).min();
+    Some((database.owner_name(holder), first_invisible_step.unwrap_or(history.steps.len() as u32)))
+}
+
+struct VersionChains {
+    rows: Vec<VersionChainView>,
+    /// (row index, version index) for each of `History::versions`.
+    positions: Vec<(usize, usize)>,
+}
+
+impl VersionChains {
+    fn new(history: &History) -> Self {
+        let (mut rows, mut positions): (Vec<VersionChainView>, Vec<(usize, usize)>) =
+            (Vec::new(), Vec::new());
+        for version in &history.versions {
+            let existing = rows.iter().position(|row| row.name == version.row);
+            let row = existing.unwrap_or_else(|| {
+                rows.push(VersionChainView { name: version.row.clone(), versions: Vec::new() });
+                rows.len() - 1
+            });
+            let writer = version.writer.map(|writer| &history.transactions[writer as usize]);
+            let writer_status = writer.map_or(TransactionStatus::Committed, |writer| writer.status);
+            let status = if version.rolled_back_at.is_some() {
+                TransactionStatus::Aborted
+            } else {
+                writer_status
+            };
+            let resolved_at = version
+                .rolled_back_at
+                .or(writer.map_or(Some(version.written_at), |writer| writer.end_step));
+            let versions = &mut rows[row].versions;
+            if status == TransactionStatus::Committed {
+                let is_current = |version: &&mut RowVersionView| {
+                    version.status == TransactionStatus::Committed
+                        && version.superseded_at.is_none()
+                };
+                for superseded in versions.iter_mut().filter(is_current) {
+                    superseded.superseded_at = resolved_at;
+                }
+            }
+            positions.push((row, versions.len()));
+            let (value, writer) = (version.value, version.writer.map(|writer| writer as usize));
+            let (written_at, superseded_at) = (version.written_at, None);
+            versions.push(RowVersionView {
+                value,
+                writer,
+                written_at,
+                resolved_at,
+                superseded_at,
+                status,
+            });
+        }
+        Self { rows, positions }
+    }
+
+    /// The versions that a step returned.
+    fn read(&self, history: &History, record: &super::history::StepRecord) -> Vec<(usize, usize)> {
+        let (Some(txn), Some(examined)) = (record.transaction, &record.outcome.examined) else {
+            return Vec::new();
+        };
+        let StepResult::Rows(rows) = &record.outcome.result else { return Vec::new() };
+        let returned = examined.iter().filter(|(name, _)| rows.iter().any(|row| row.name == *name));
+        let positions =
+            returned.filter_map(|(_, version_id)| history.version_index(txn, *version_id));
+        positions.map(|index| self.positions[index]).collect()
+    }
+
+    fn examined(
+        &self,
+        history: &History,
+        record: &super::history::StepRecord,
+    ) -> Vec<(usize, usize)> {
+        let examined = record.outcome.examined.iter().flatten();
+        let positions = examined
+            .filter_map(|(_, version_id)| history.version_index(record.transaction?, *version_id));
+        positions.map(|index| self.positions[index]).collect()
+    }
+
+    fn writes(
+        &self,
+        history: &History,
+        record: &super::history::StepRecord,
+    ) -> Vec<(usize, usize)> {
+        let Some(txn) = record.transaction else { return Vec::new() };
+        let writes = record.outcome.writes.iter();
+        let positions = writes.filter_map(|written| history.version_index(txn, written.version));
+        positions.map(|index| self.positions[index]).collect()
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub struct AlignedStepView {
+    pub session: Arc<str>,
+    pub step: SessionStep,
+    /// The step's index in each database; `None` where it did not run.
+    pub cells: Vec<Option<usize>>,
+}
+
+/// Aligns the steps of several databases so that equal steps share a line.
+#[must_use]
+pub fn align_steps(databases: &[DatabaseView]) -> Vec<AlignedStepView> {
+    let mut lines: Vec<AlignedStepView> = Vec::new();
+    for (column, database) in databases.iter().enumerate() {
+        let mut next = 0;
+        for (index, step_view) in database.steps.iter().enumerate() {
+            let session = &database.sessions[step_view.session];
+            let is_same_step = |line: &AlignedStepView| {
+                line.cells[column].is_none()
+                    && line.session == *session
+                    && line.step == step_view.step
+            };
+            let at = lines.iter().position(is_same_step).unwrap_or_else(|| {
+                let cells = alloc::vec![None; databases.len()];
+                let (session, step) = (session.clone(), step_view.step.clone());
+                lines.insert(next, AlignedStepView { session, step, cells });
+                next
+            });
+            lines[at].cells[column] = Some(index);
+            next = at + 1;
+        }
+    }
+    lines
+}

@@ -1,0 +1,99 @@
+//! The client side of scripted sessions on a replicated database. Steps are retransmitted until the
+//! leader acknowledges them, and deduplicated by sequence number.
+
+use super::message::{Message, StepRequest, Timer};
+use super::step::SessionCommand;
+use super::{Process, step::SessionStep};
+use alloc::collections::{BTreeMap, VecDeque};
+use alloc::rc::Rc;
+use alloc::sync::Arc;
+use shardlab_base::machine::Context;
+use shardlab_base::{Duration, NodeId};
+
+const RETRANSMIT_TIMEOUT: Duration = Duration::millis(250);
+/// Retry delay while no leader is known.
+const ELECTION_BACKOFF: Duration = Duration::millis(50);
+
+#[derive(Clone, Debug, Default)]
+struct SessionClient {
+    /// Sequence number of the latest step sent.
+    seq: u32,
+    /// Unacknowledged steps. Only the first is in flight.
+    queue: VecDeque<SessionStep>,
+}
+
+#[derive(Clone, Debug)]
+pub struct SessionClients {
+    replicas: Rc<[NodeId]>,
+    /// Index of the presumed leader in `replicas`.
+    target: usize,
+    target_responded: bool,
+    sessions: BTreeMap<Arc<str>, SessionClient>,
+}
+
+type Ctx<'t, 'a> = &'t mut Context<'a, Process>;
+
+impl SessionClients {
+    pub(super) fn new(replicas: Rc<[NodeId]>) -> Self {
+        Self { replicas, target: 0, target_responded: false, sessions: BTreeMap::new() }
+    }
+
+    #[must_use]
+    pub fn pending_steps(&self) -> usize {
+        self.sessions.values().map(|client| client.queue.len()).sum()
+    }
+
+    pub(super) fn on_command(&mut self, command: &SessionCommand, ctx: Ctx<'_, '_>) {
+        let client = self.sessions.entry(command.session.clone()).or_default();
+        client.queue.push_back(command.step.clone());
+        if client.queue.len() == 1 {
+            client.seq += 1;
+            self.send(&command.session, ctx);
+            ctx.set_timer(Timer::ResendSteps, RETRANSMIT_TIMEOUT);
+        }
+    }
+
+    fn send(&self, session: &Arc<str>, ctx: Ctx<'_, '_>) {
+        let Some(client) = self.sessions.get(session) else { return };
+        if let (Some(to), Some(step)) = (self.replicas.get(self.target), client.queue.front()) {
+            let (session, seq, step) = (session.clone(), client.seq, step.clone());
+            ctx.send(*to, Message::Step(Rc::new(StepRequest { session, seq, step })));
+        }
+    }
+
+    /// Resends unacknowledged steps, to the next replica if the target has not responded.
+    pub(super) fn retransmit(&mut self, ctx: Ctx<'_, '_>) {
+        if self.pending_steps() > 0 {
+            if !core::mem::take(&mut self.target_responded) {
+                self.target = (self.target + 1) % self.replicas.len().max(1);
+            }
+            self.sessions.keys().for_each(|session| self.send(session, ctx));
+            ctx.set_timer(Timer::ResendSteps, RETRANSMIT_TIMEOUT);
+        }
+    }
+
+    /// Handles a leader hint, which may name its sender.
+    pub(super) fn on_redirect(&mut self, leader: Option<NodeId>, ctx: Ctx<'_, '_>) {
+        let index = leader.and_then(|it| self.replicas.iter().position(|replica| *replica == it));
+        self.target_responded = index.is_some();
+        if index == Some(self.target) {
+            return;
+        }
+        self.target = index.unwrap_or(self.target);
+        ctx.set_timer(
+            Timer::ResendSteps,
+            if self.target_responded { Duration::ZERO } else { ELECTION_BACKOFF },
+        );
+    }
+
+    pub(super) fn on_ack(&mut self, session: &Arc<str>, seq: u32, ctx: Ctx<'_, '_>) {
+        let Some(client) = self.sessions.get_mut(session).filter(|it| it.seq == seq) else {
+            return;
+        };
+        client.queue.pop_front();
+        if !client.queue.is_empty() {
+            client.seq += 1;
+            self.send(session, ctx);
+        }
+    }
+}

@@ -1,0 +1,176 @@
+//! Replication flow control.
+
+use super::TestPayload;
+use super::net::{TestNetwork, entry_id};
+use crate::progress::{Progress, ProgressState};
+use crate::{Body, Index, Snapshot};
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use shardlab_base::Time;
+
+type TestProgress = Progress<TestPayload>;
+
+fn replicating() -> TestProgress {
+    let mut progress = TestProgress::new(crate::ReplicaId::FIRST, Index(1));
+    progress.on_append_sent(Index(1), 10);
+    assert!(progress.on_ack(Index(1)));
+    assert_eq!(progress.state, ProgressState::Replicate);
+    progress
+}
+
+#[test]
+fn probe_sends_one_append_at_a_time() {
+    let mut progress = TestProgress::new(crate::ReplicaId::FIRST, Index(5));
+    assert!(!progress.is_paused(9, 999));
+    progress.on_append_sent(Index(7), 10);
+    assert!(progress.is_paused(9, 999));
+    assert_eq!(progress.next, Index(5), "probing should not advance the next index");
+    assert!(progress.on_reject(Index(4), Index(2)));
+    assert_eq!((progress.next, progress.is_paused(9, 999)), (Index(3), false));
+    progress.on_append_sent(Index(7), 10);
+    assert!(!progress.on_reject(Index(4), Index(1)), "a stale rejection should be ignored");
+    assert!(progress.on_ack(Index(7)));
+    assert_eq!((progress.next, &progress.state), (Index(8), &ProgressState::Replicate));
+}
+
+#[test]
+fn window_limits_appends_and_bytes() {
+    let mut progress = replicating();
+    for index in 2..5 {
+        assert!(!progress.is_paused(3, 1_000));
+        progress.on_append_sent(Index(index), 100);
+    }
+    assert!(progress.is_paused(3, 1_000), "the append limit is reached");
+    assert!(progress.is_paused(9, 300), "the byte limit is reached");
+    assert!(!progress.is_paused(9, 301));
+    assert!(progress.on_ack(Index(3)));
+    assert_eq!(progress.inflight_count(), 1, "acks are cumulative");
+    assert!(!progress.is_paused(3, 1_000));
+    assert!(!progress.on_ack(Index(2)), "a stale ack should not advance the match index");
+    assert_eq!((progress.matched, progress.inflight_count()), (Index(3), 1));
+}
+
+#[test]
+fn heartbeat_reply_frees_one_slot() {
+    let mut progress = replicating();
+    for index in 2..5 {
+        progress.on_append_sent(Index(index), 10);
+    }
+    progress.on_heartbeat_reply(3, 1_000, Index(4));
+    assert_eq!((progress.inflight_count(), progress.is_paused(3, 1_000)), (2, false));
+    progress.on_heartbeat_reply(3, 1_000, Index(4));
+    assert_eq!(progress.inflight_count(), 2, "no slot should be freed unless the window is full");
+    let mut probe = TestProgress::new(crate::ReplicaId::FIRST, Index(5));
+    probe.on_append_sent(Index(5), 10);
+    probe.on_heartbeat_reply(3, 1_000, Index(9));
+    assert!(!probe.is_paused(3, 1_000));
+}
+
+#[test]
+fn acks_reopen_window() {
+    let mut net = TestNetwork::with_config(3, |config| config.max_inflight_appends = 2);
+    net.elect(0);
+    net.partition(&[0], &[2]);
+    for number in 0..6 {
+        net.propose(0, number).expect("the leader should accept the request");
+    }
+    let appends = |net: &TestNetwork| {
+        net.in_flight_between(0, 1)
+            .iter()
+            .filter(|it| matches!(it.body, Body::Append { .. }))
+            .count()
+    };
+    assert_eq!(appends(&net), 2);
+    net.deliver_all();
+    assert_eq!(net.nodes[1].applied, (0..6).collect::<Vec<u32>>());
+    net.heal();
+    net.heartbeat(0);
+    net.heartbeat(0);
+    assert_eq!(net.nodes[2].applied, net.nodes[1].applied);
+}
+
+#[test]
+fn heartbeat_detects_lost_append() {
+    let mut net = TestNetwork::new(3);
+    net.elect(0);
+    net.propose(0, 1).expect("the leader should accept the request");
+    net.drop_all();
+    net.propose(0, 2).expect("the leader should accept the request");
+    net.take_message(0, 1).expect("an append should be in flight");
+    net.deliver_all();
+    assert_eq!(net.commit_index(0), 3, "node 2 should reject the second append, then receive both");
+    assert_eq!(net.last_entry(1), entry_id(1, 1), "node 1 should have neither entry");
+    net.heartbeat(0);
+    assert_eq!(net.last_entry(1), net.last_entry(0));
+}
+
+#[test]
+fn caught_up_follower_leaves_probe() {
+    let mut net = TestNetwork::new(3);
+    net.elect(0);
+    net.deliver_all();
+    net.node_mut(0).leader_state.progress[0].1.become_probe(Index(2));
+    assert!(matches!(net.node(0).progress()[0].1.state, ProgressState::Probe { .. }));
+    net.heartbeat(0);
+    assert_eq!(net.node(0).progress()[0].1.state, ProgressState::Replicate);
+}
+
+#[test]
+fn stale_rejection_is_ignored() {
+    let mut progress = replicating();
+    progress.on_append_sent(Index(2), 10);
+    assert!(progress.on_ack(Index(2)));
+    assert!(!progress.on_reject(Index(2), Index(0)));
+    assert_eq!(progress.state, ProgressState::Replicate);
+    progress.on_append_sent(Index(3), 10);
+    progress.on_append_sent(Index(4), 10);
+    assert!(
+        progress.on_reject(Index(3), Index(2)),
+        "a rejection above the match index reveals a lost append"
+    );
+    assert_eq!(progress.next, Index(3));
+    assert_eq!(progress.state, ProgressState::Probe { paused: false });
+}
+
+#[test]
+fn snapshot_pauses_appends() {
+    let mut progress = replicating();
+    let snapshot = Snapshot::new(entry_id(9, 1), Rc::default(), Vec::new());
+    let snapshot: Rc<Snapshot<TestPayload>> = Rc::new(snapshot);
+    progress.state = ProgressState::Snapshot { snapshot, offset: 0, chunk_sent_at: Time(0) };
+    assert!(progress.is_paused(9, 999));
+    progress.on_append_sent(Index(4), 10);
+    assert_eq!(progress.inflight_count(), 0);
+    assert!(!progress.on_reject(Index(3), Index(1)));
+    // Reaching the snapshot index through appends ends the transfer.
+    assert!(progress.on_ack(Index(8)));
+    assert!(progress.is_paused(9, 999));
+    assert!(progress.on_ack(Index(9)));
+    assert_eq!((progress.next, &progress.state), (Index(10), &ProgressState::Replicate));
+}
+
+#[test]
+fn retained_entries_avoid_snapshot() {
+    for (retained, snapshots) in [(16, 0), (2, 1)] {
+        let mut net = TestNetwork::with_config(3, |config| config.retained_entries = retained);
+        net.elect(0);
+        net.isolate(2);
+        for number in 0..8 {
+            net.propose(0, number).expect("the leader should accept the request");
+            net.deliver_all();
+        }
+        net.compact(0);
+        net.heal();
+        for _ in 0..3 {
+            net.heartbeat(0);
+        }
+        assert_eq!(net.nodes[2].applied, net.nodes[0].applied);
+        let is_snapshot_sent =
+            |event: &&(u32, _)| matches!(event.1, crate::RaftEvent::SnapshotSent { .. });
+        assert_eq!(
+            net.events.iter().filter(is_snapshot_sent).count(),
+            snapshots,
+            "{retained} retained entries"
+        );
+    }
+}

@@ -1,0 +1,76 @@
+//! Durability tracking for log-replicated stores.
+
+use super::entry::LedgerEntry;
+use alloc::collections::BTreeMap;
+use shardlab_base::NodeId;
+use shardlab_storage::{CowMap, Version};
+
+/// A version is the log index of its write, so one index per node describes its disk contents.
+#[derive(Clone, Debug, Default)]
+pub(super) struct DurableLogs {
+    /// Last durable log index per node.
+    pub(super) last_index: BTreeMap<NodeId, u64>,
+    /// Every disk holds the log up to this index.
+    floor: u64,
+    /// Number of live keys per latest acknowledged version, for versions above `floor`.
+    versions: BTreeMap<u64, u32>,
+}
+
+/// Preloaded keys belong to each node's configuration, so disk loss does not affect them.
+const PRELOADED_VERSION: u64 = 1;
+
+impl DurableLogs {
+    pub(super) fn new(entries: &CowMap<LedgerEntry>) -> Self {
+        let mut logs = Self { floor: PRELOADED_VERSION, ..Self::default() };
+        logs.rebuild(entries);
+        logs
+    }
+
+    pub(super) fn adjust_count(
+        &mut self,
+        (version, is_tombstone): (Version, bool),
+        increment: bool,
+    ) {
+        let version = version.0;
+        if version <= self.floor || is_tombstone {
+            return;
+        }
+        let keys = self.versions.entry(version).or_default();
+        *keys = if increment { *keys + 1 } else { keys.saturating_sub(1) };
+        if *keys == 0 {
+            self.versions.remove(&version);
+        }
+    }
+
+    fn rebuild(&mut self, entries: &CowMap<LedgerEntry>) {
+        self.versions.clear();
+        for entry in entries.iter() {
+            self.adjust_count((entry.acknowledged, entry.is_tombstone), true);
+        }
+    }
+
+    /// Returns true if the index changed.
+    pub(super) fn set_last_index(
+        &mut self,
+        node: NodeId,
+        index: u64,
+        entries: &CowMap<LedgerEntry>,
+    ) -> bool {
+        if self.last_index.insert(node, index) == Some(index) {
+            return false;
+        }
+        let min_index = self.last_index.values().copied().min().unwrap_or(0).max(PRELOADED_VERSION);
+        if min_index < self.floor {
+            self.floor = min_index;
+            self.rebuild(entries);
+        }
+        self.floor = min_index;
+        self.versions.extract_if(..=min_index, |_, _| true).for_each(drop);
+        true
+    }
+
+    /// Number of live keys whose acknowledged version is above `index`.
+    pub(super) fn keys_after(&self, index: u64) -> u64 {
+        self.versions.range(index.saturating_add(1)..).map(|(_, keys)| u64::from(*keys)).sum()
+    }
+}

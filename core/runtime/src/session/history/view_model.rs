@@ -1,0 +1,211 @@
+//! View model of a checked history: one bar per operation, with the linearization or
+//! counterexample.
+
+use alloc::format;
+use alloc::string::{String, ToString};
+use alloc::vec::Vec;
+use shardlab_base::text::bidi::isolate_rtl;
+use shardlab_check::model::{self, KeyStates, KvEntry};
+use shardlab_check::{
+    History, Input, LinearizabilityChecker, Operation, Output, Symbol, Verdict, Violation,
+};
+
+/// A history's verdict and the operations on one key or key group.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct OperationHistoryView {
+    /// `linearizable`, `not linearizable` or `unknown`; an isolation level for transactions.
+    pub verdict: String,
+    /// Whether the history is linearizable (strictly serializable for transactions); `None` if
+    /// unknown.
+    pub holds: Option<bool>,
+    pub reason: String,
+    /// Operation count across all keys.
+    pub operations: u32,
+    pub keys: u32,
+    /// Up to `MAX_LISTED_KEYS` keys by descending operation count, a violated key first.
+    pub busiest_keys: Vec<(String, u32)>,
+    /// The selected key, or group of keys connected by batches.
+    pub key: String,
+    /// Number of keys in the selection.
+    pub group_key_count: u32,
+    /// Operation count of the selection. May exceed `bars.len()`.
+    pub key_operations: u32,
+    /// Operations in the minimal counterexample; zero without a violation.
+    pub counterexample_len: u32,
+    /// Up to `MAX_HISTORY_BARS` operations in invocation order.
+    pub bars: Vec<HistoryBarView>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct HistoryBarView {
+    pub client: String,
+    /// Short form of the request and response.
+    pub label: String,
+    /// The response alone.
+    pub response: String,
+    /// Invocation time, in the history's unit.
+    pub from: u64,
+    /// Return time; `None` if the operation never returned.
+    pub to: Option<u64>,
+    /// Event or line number of the invocation.
+    pub call_ref: u32,
+    /// Event or line number of the return.
+    pub return_ref: u32,
+    /// One-based position in the linearization.
+    pub linearization_index: Option<u32>,
+    /// State after this operation in the linearization; `x = 1, y = 0` for key groups.
+    pub state: String,
+    /// Whether this is the operation that cannot be linearized.
+    pub culprit: bool,
+    pub in_counterexample: bool,
+    pub is_read_only: bool,
+}
+
+pub(super) const LINEARIZABLE_REASON: &str = "For each key, or group of keys linked by batches, \
+ some sequential order of the operations is consistent with real time and with every response.";
+
+pub const MAX_HISTORY_BARS: usize = 240;
+pub const MAX_LISTED_KEYS: usize = 24;
+
+/// Builds the view for `key`, defaulting to the violated or else the busiest key.
+///
+/// `time` maps an invocation or return, given as its event or line number and its logical
+/// timestamp, to a display time.
+pub fn history_view(
+    checker: &LinearizabilityChecker,
+    key: Option<&str>,
+    counterexample_only: bool,
+    reason: String,
+    time: &dyn Fn(u32, u32) -> u64,
+) -> OperationHistoryView {
+    let history = &**checker.history();
+    let violation = checker.violation();
+    let mut partitions: Vec<usize> = (0..checker.partitions().len()).collect();
+    let size = |index: usize| checker.partitions()[index].operations.len();
+    let is_violated = |index: usize| {
+        let in_partition = |it: &Violation| checker.partitions()[index].keys.contains(&it.keys[0]);
+        violation.is_some_and(in_partition)
+    };
+    partitions
+        .sort_by(|a, b| (!is_violated(*a), size(*b), *a).cmp(&(!is_violated(*b), size(*a), *b)));
+    let key_label = |index: usize| history.format_keys(&checker.partitions()[index].keys);
+    let mut view = OperationHistoryView {
+        verdict: checker.verdict().map_or_else(String::new, |verdict| verdict.to_string()),
+        holds: holds(checker.verdict()),
+        reason,
+        operations: history.operations.len() as u32,
+        keys: checker.partitions().iter().map(|partition| partition.keys.len() as u32).sum(),
+        busiest_keys: partitions
+            .iter()
+            .take(MAX_LISTED_KEYS)
+            .map(|index| (key_label(*index), size(*index) as u32))
+            .collect(),
+        counterexample_len: violation.map_or(0, |it| it.counterexample.len() as u32),
+        ..OperationHistoryView::default()
+    };
+    let chosen = key.and_then(|key| partitions.iter().find(|index| key_label(**index) == key));
+    let Some(chosen) = chosen.or(partitions.first()).copied() else { return view };
+    let partition = &checker.partitions()[chosen];
+    view.key = key_label(chosen);
+    view.group_key_count = partition.keys.len() as u32;
+    view.key_operations = size(chosen) as u32;
+    let violation = violation.filter(|_| is_violated(chosen));
+    let ordered = violation.map_or(partition.order.as_slice(), |it| it.order.as_slice());
+    let states = states(history, &partition.keys, ordered);
+    let is_multi_key = partition.keys.len() > 1;
+    let position_in_order = |index: u32| ordered.iter().position(|it| *it == index);
+    let shown = match violation.filter(|_| counterexample_only) {
+        Some(violation) => violation.counterexample.as_slice(),
+        None => partition.operations.as_slice(),
+    };
+    for index in visible_window(shown, violation.map(|it| it.culprit)) {
+        let operation = &history.operations[*index as usize];
+        let position = position_in_order(*index);
+        view.bars.push(HistoryBarView {
+            client: history.client_name(*index).to_string(),
+            label: isolate_rtl(if is_multi_key {
+                history.format_operation_with_keys(*index)
+            } else {
+                history.format_operation(*index)
+            }),
+            response: history.format_return(*index),
+            from: time(operation.call_ref, operation.call_time),
+            to: (!operation.is_open()).then(|| time(operation.return_ref, operation.return_time)),
+            call_ref: operation.call_ref,
+            return_ref: operation.return_ref,
+            linearization_index: position.map(|position| position as u32 + 1),
+            state: position
+                .map_or_else(String::new, |position| isolate_rtl(states[position].clone())),
+            culprit: violation.is_some_and(|it| it.culprit == *index),
+            is_read_only: history.accesses_of(operation).all(|access| access.input == Input::Get),
+            in_counterexample: violation.is_some_and(|it| it.counterexample.contains(index)),
+        });
+    }
+    view
+}
+
+/// Up to `MAX_HISTORY_BARS` operations, ending shortly after the culprit or else starting at the
+/// beginning.
+fn visible_window(operations: &[u32], culprit: Option<u32>) -> &[u32] {
+    const BARS_AFTER_CULPRIT: usize = 20;
+    let last = culprit.and_then(|culprit| operations.iter().position(|index| *index == culprit));
+    let end = last
+        .map_or(MAX_HISTORY_BARS, |last| (last + BARS_AFTER_CULPRIT).max(MAX_HISTORY_BARS))
+        .min(operations.len());
+    &operations[end.saturating_sub(MAX_HISTORY_BARS)..end]
+}
+
+/// For larger key groups, a state lists only the keys that the operation accesses.
+const MAX_STATE_KEYS: usize = 4;
+
+/// The formatted state after each operation in `order`.
+fn states(history: &History, keys: &[Symbol], order: &[u32]) -> Vec<String> {
+    let mut values = KeyStates::new();
+    let mut states = Vec::new();
+    for index in order {
+        let operation = history.operations[*index as usize];
+        // An operation that returned after the violation was linearized with an unknown output.
+        let open = Operation { output: Output::Unknown, ..operation };
+        let next = model::apply(&KvEntry, history, &values, &operation);
+        values = next.or_else(|| model::apply(&KvEntry, history, &values, &open)).unwrap_or(values);
+        let format_value = |key: Symbol| match values.get(&key) {
+            Some(Some(text)) => truncate_start(text),
+            Some(None) => String::from("null"),
+            None => truncate_start(history.symbols.display(history.initial_value)),
+        };
+        states.push(match keys {
+            [key] => format_value(*key),
+            keys => {
+                let is_shown = |key: &&Symbol| {
+                    keys.len() <= MAX_STATE_KEYS
+                        || history.accesses_of(&operation).any(|access| access.key == **key)
+                };
+                let label = keys.iter().filter(is_shown);
+                let label = label
+                    .map(|key| format!("{} = {}", history.format_value(*key), format_value(*key)));
+                label.collect::<Vec<_>>().join(", ")
+            }
+        });
+    }
+    states
+}
+
+fn truncate_start(text: &str) -> String {
+    const MAX_CHARS: usize = 40;
+    let char_count = text.chars().count();
+    if char_count <= MAX_CHARS {
+        return String::from(text);
+    }
+    let end: String = text.chars().skip(char_count - MAX_CHARS).collect();
+    format!("…{end}")
+}
+
+/// Whether the verdict is linearizable; `None` if unknown.
+#[must_use]
+pub fn holds(verdict: Option<Verdict>) -> Option<bool> {
+    match verdict {
+        Some(Verdict::Linearizable) => Some(true),
+        Some(Verdict::NotLinearizable) => Some(false),
+        Some(Verdict::Unknown) | None => None,
+    }
+}

@@ -1,0 +1,428 @@
+//! View models shared by all labs.
+//!
+//! These are owned values that describe state, never presentation: no colors, positions or pixel
+//! sizes.
+
+pub use crate::lab::{MemberStatus, StreamView};
+use alloc::string::String;
+use alloc::vec::Vec;
+use serde::Serialize;
+pub use shardlab_base::Role;
+pub use shardlab_base::description::TimelineLane;
+use shardlab_base::{Duration, MessageClass, NodeId, Time};
+
+/// The state of a run at one point in time.
+#[derive(Clone, Debug, Default, PartialEq, Serialize)]
+pub struct Snapshot {
+    pub now: Time,
+    /// The clusters that store keys, in scenario order.
+    pub clusters: Vec<ClusterSnapshot>,
+    pub nodes: Vec<NodeSnapshot>,
+    /// In-flight messages by arrival time, at most `MAX_LISTED_MESSAGES`.
+    pub in_flight: Vec<InFlightMessageView>,
+    /// Total in-flight messages, including unlisted ones.
+    pub in_flight_count: u32,
+    /// Active data transfers between nodes.
+    pub streams: Vec<StreamView>,
+    /// Active network partitions.
+    pub partitions: Vec<NetworkPartitionView>,
+    pub caption: Option<CaptionView>,
+}
+
+/// In-flight messages beyond this limit are counted but not listed.
+pub const MAX_LISTED_MESSAGES: usize = 2_000;
+
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub struct ClusterSnapshot {
+    pub name: String,
+    /// Placement strategy, such as `ring` or `modulo`; `raft` if every replica holds all keys.
+    pub strategy: String,
+    /// Virtual nodes per unit of weight; zero without a ring.
+    pub vnodes: u32,
+    /// Replication factor.
+    pub replicas: u32,
+    /// Version of the current placement map.
+    pub epoch: u32,
+    /// Current activity, such as `joining n5`; `None` in steady state.
+    pub activity: Option<String>,
+    /// Distinct acknowledged keys.
+    pub keys: u64,
+    /// Keys that no running node can serve.
+    pub unavailable: u64,
+    /// Keys with no surviving replica.
+    pub lost: u64,
+    /// Keys moved by rebalancing so far.
+    pub moved: u64,
+    /// Bytes streamed between nodes so far.
+    pub moved_bytes: u64,
+    /// Ring points sorted by position; empty without a ring. A node owns the arc that ends at its
+    /// point.
+    pub points: Vec<RingPointView>,
+    /// Run-length encoded owners of slots or ranges. Empty if there are none, or too many to draw.
+    pub slot_runs: Vec<(NodeId, u32)>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub struct RingPointView {
+    /// Position on the 64-bit hash ring.
+    pub position: u64,
+    pub node: NodeId,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub struct NodeSnapshot {
+    pub id: NodeId,
+    /// `n3`, or `a.n3` if there are several clusters.
+    pub name: String,
+    /// Index into `Snapshot::clusters`.
+    pub cluster: u32,
+    pub role: Role,
+    pub power: PowerState,
+    /// Membership status. Clients and controllers are `NonMember`.
+    pub member_status: MemberStatus,
+    /// Whether the node can be decommissioned.
+    pub may_leave: bool,
+    /// In hundredths.
+    pub weight: u32,
+    pub keys: u64,
+    pub bytes: u64,
+    /// Owned share of the key space, in millionths.
+    pub share: u32,
+    /// Clock offset in microseconds; positive if ahead.
+    pub clock_error: i64,
+    /// Writes that are not yet durable.
+    pub unsynced_writes: u32,
+    /// Queued messages; `None` unless processing cost is simulated.
+    pub queue: Option<u32>,
+    /// Utilization, in millionths.
+    pub utilization: u32,
+    /// Labels for active hardware faults, such as `disk full` or `slow 10×`.
+    pub fault_labels: Vec<String>,
+    /// Whether a slowdown factor applies to the node's links.
+    pub slowed: bool,
+    /// Short status badges, such as `2 hints`.
+    pub badges: Vec<String>,
+    /// Internal state as `(label, value)`.
+    pub state: Vec<(String, String)>,
+}
+
+pub use shardlab_sim::PowerState;
+
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub struct InFlightMessageView {
+    /// Sequence number of the send event, which identifies the message.
+    pub seq: u32,
+    pub from: NodeId,
+    pub to: NodeId,
+    /// Send time.
+    pub sent_at: Time,
+    /// Arrival time.
+    pub due: Time,
+    pub bytes: u32,
+    /// Message type, such as `get` or `put`.
+    pub kind: &'static str,
+    pub class: MessageClass,
+    /// One-line summary of the payload.
+    pub text: String,
+    /// One-based arrival order on the link, as used by `drop n1 -> n2 2`.
+    pub number: u32,
+}
+
+/// The route and timing of an in-flight message, without its payload.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub struct MessagePathView {
+    pub from: NodeId,
+    pub to: NodeId,
+    /// Send time.
+    pub sent_at: Time,
+    /// Arrival time.
+    pub due: Time,
+    pub class: MessageClass,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct NetworkPartitionView {
+    /// Empty means all nodes not in `right`.
+    pub left: Vec<NodeId>,
+    /// Empty means all nodes not in `left`.
+    pub right: Vec<NodeId>,
+    /// Whether only traffic from `left` to `right` is blocked.
+    pub one_way: bool,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct CaptionView {
+    pub at: Time,
+    pub text: String,
+}
+
+/// Lab-independent classification of an event.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub enum EventCategory {
+    Sent(MessageClass),
+    Delivered,
+    Lost,
+    /// A timer fired.
+    TimerFired,
+    /// A disk write completed.
+    WriteCompleted,
+    /// An external request arrived.
+    Requested,
+    Replied,
+    /// A machine emitted a trace event.
+    Traced,
+    /// A multi-line query plan was printed.
+    Explained,
+    /// A fault was injected or healed.
+    Fault,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct EventView {
+    pub seq: u32,
+    pub at: Time,
+    /// `NodeId::WORLD` for events that belong to no node.
+    pub node: NodeId,
+    /// The node's name, or `world`.
+    pub node_name: String,
+    /// Sequence number of the causing event.
+    pub cause: Option<u32>,
+    pub lane: TimelineLane,
+    pub category: EventCategory,
+    /// A keyword such as `sent`, `crashed` or `joined`.
+    pub kind: &'static str,
+    /// Human-readable description.
+    pub text: String,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct MarkerView {
+    pub at: Time,
+    /// Sequence number of the underlying event, if any.
+    pub seq: Option<u32>,
+    /// A short label, such as `n5 joined`.
+    pub text: String,
+    /// Whether this marks recovery from a fault.
+    pub is_recovery: bool,
+}
+
+/// Timeline contents up to the frontier.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct TimelineLanes {
+    pub faults: Vec<MarkerView>,
+    /// Notable trace events emitted by machines.
+    pub protocol_events: Vec<MarkerView>,
+    pub captions: Vec<MarkerView>,
+    /// Leader terms in order of election.
+    pub terms: Vec<LeaderTermView>,
+    /// Operation counts per time bucket, from zero to the end of the script.
+    pub operations: Vec<OperationBar>,
+    /// Bucket width.
+    pub bucket_width: Duration,
+    /// Verdicts, each at its decision time.
+    pub verdicts: Vec<(MarkerView, Outcome)>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct LeaderTermView {
+    /// Cluster index.
+    pub cluster: u32,
+    pub term: u32,
+    pub leader: NodeId,
+    /// The leader's name.
+    pub name: String,
+    pub from: Time,
+    /// When the leader stepped down or crashed; `None` while it still leads.
+    pub until: Option<Time>,
+    /// Sequence number of the election event.
+    pub seq: u32,
+}
+
+/// Client operations completed in one time bucket.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct OperationBar {
+    pub succeeded: u32,
+    /// Operations that failed or returned a wrong result.
+    pub failed: u32,
+}
+
+/// The result of checking one expectation.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct Verdict {
+    /// The expectation's source text.
+    pub text: String,
+    /// Half-open byte range in the source.
+    pub span: (u32, u32),
+    /// `None` while undecided.
+    pub holds: Option<bool>,
+    /// The formatted measurement, such as `18.9 %`.
+    pub measured: String,
+    /// One-sentence explanation.
+    pub reason: String,
+    /// `reason` without its leading measurement, if it has one.
+    pub short_reason: Option<String>,
+    /// Decision time.
+    pub at: Option<Time>,
+    /// Sequence numbers of the supporting events.
+    pub evidence: Vec<u32>,
+    pub basis: VerdictBasis,
+    /// Whether the scenario expects the assertion to be false.
+    pub negated: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub enum Outcome {
+    Held,
+    /// An expected violation occurred.
+    ExpectedViolation,
+    Failed,
+    /// The run never exercised the expectation.
+    Untested,
+    Undecided,
+}
+
+/// The basis of a verdict. The shrinker treats failures with different bases as distinct.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+pub enum VerdictBasis {
+    /// A metric value or a checker result.
+    #[default]
+    Measured,
+    /// The expectation refers to a name or metric that does not exist.
+    Missing,
+    /// The check is vacuous: nothing relevant happened.
+    Vacuous,
+    /// The checker exhausted its budget.
+    BudgetExhausted,
+    /// The run was truncated before a decision.
+    Truncated,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub struct MetricView {
+    /// Name in scenario syntax, such as `moved(b)`.
+    pub name: String,
+    /// The metric's keyword, such as `moved`.
+    pub keyword: &'static str,
+    /// The cluster or table argument, if any.
+    pub subject: Option<String>,
+    /// Formatted value with unit, such as `18.9 %`.
+    pub formatted: String,
+    /// In millionths of the base unit.
+    pub value: i64,
+    /// One-sentence description.
+    pub description: &'static str,
+}
+
+/// A metric over time, in equal buckets starting at zero.
+#[derive(Clone, Debug, Default, PartialEq, Serialize)]
+pub struct SeriesView {
+    pub name: String,
+    /// For example `/s` or `keys`.
+    pub unit: &'static str,
+    /// Bucket width.
+    pub bucket_width: Duration,
+    /// One value per bucket, up to the frontier.
+    pub values: Vec<f64>,
+    /// The range that an expectation allows, if any.
+    pub expected_range: Option<(f64, f64)>,
+}
+
+/// Client latency of one cluster.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct LatencyView {
+    /// Cluster index.
+    pub cluster: usize,
+    pub name: String,
+    /// Bucket width.
+    pub bucket_width: Duration,
+    /// p50, p99 and p99.9 per bucket; `None` for buckets without a response.
+    pub percentiles: Vec<Option<[Duration; 3]>>,
+    /// Answered operations per bucket.
+    pub completed: Vec<u32>,
+    /// Unanswered operations per bucket.
+    pub failed: Vec<u32>,
+    /// Operations pending past the timeout, plus those queued behind them.
+    pub overdue: u64,
+    /// Cumulative distribution as `(latency, count)`.
+    pub cdf: Vec<(Duration, u64)>,
+    /// The client timeout, if it determines p99.
+    pub client_timeout: Option<Duration>,
+    /// Whether the workload is closed-loop.
+    pub closed_loop: bool,
+}
+
+/// A cluster's operation statistics on either side of a split time.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct BeforeAfterView {
+    pub name: String,
+    /// Operations completed before the split.
+    pub before: PeriodStats,
+    /// Operations completed between the split and the frontier.
+    pub after: PeriodStats,
+}
+
+/// Operation statistics for part of a run.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct PeriodStats {
+    pub duration: Duration,
+    pub completed: u64,
+    /// Operations that got no response.
+    pub failed: u64,
+    /// Mean latency.
+    pub mean: Duration,
+    /// p50, p99 and p99.9; `None` without any response.
+    pub percentiles: Option<[Duration; 3]>,
+}
+
+/// An interval during which some node was down, paused, partitioned or slowed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub struct FaultInterval {
+    pub from: Time,
+    /// `None` while ongoing.
+    pub until: Option<Time>,
+}
+
+/// One node's load in one time bucket.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct LoadCell {
+    /// Messages received.
+    pub messages: u32,
+    /// Bytes received.
+    pub bytes: u64,
+    /// Client operations answered.
+    pub completed: u32,
+    /// Total latency of the answered operations.
+    pub total_latency: Duration,
+    /// Peak queue length, including the message in service. Zero unless processing cost is
+    /// simulated.
+    pub peak_queue_len: u32,
+}
+
+/// Per-node load of one cluster over time.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct ClusterLoadView {
+    pub name: String,
+    /// Bucket width.
+    pub bucket_width: Duration,
+    /// Node names with one cell per bucket.
+    pub nodes: Vec<(String, Vec<LoadCell>)>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct RingKeyView {
+    pub key: String,
+    /// Position on the 64-bit hash ring.
+    pub position: u64,
+    /// Nodes that currently hold a replica.
+    pub holders: Vec<NodeId>,
+}
+
+/// The first event that differs between two runs.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct TraceDivergence {
+    pub seq: u32,
+    /// The event in this run; `None` if the run ended earlier.
+    pub ours: Option<EventView>,
+    /// The event in the other run; `None` if that run ended earlier.
+    pub theirs: Option<EventView>,
+}

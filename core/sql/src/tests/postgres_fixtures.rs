@@ -1,0 +1,138 @@
+//! Compares results under every sharding with those recorded from PostgreSQL.
+//!
+//! In each fixture file, expected rows follow each statement as comments, and `ERROR 23505`
+//! expects an error with that SQLSTATE. Without ORDER BY, rows are sorted as text.
+//! `tests/tests/postgres_fixtures.rs` runs the same files against a real server.
+
+use super::try_query_rows;
+use crate::{Cluster, DefaultSharding, Settings};
+use alloc::format;
+use alloc::string::{String, ToString};
+use alloc::vec::Vec;
+
+/// Splits a file into statements and their expected rows.
+fn parse_fixture(text: &str) -> Vec<(String, Vec<&str>)> {
+    let mut statements: Vec<(String, Vec<&str>)> = Vec::new();
+    let mut pending = String::new();
+    for line in text.lines() {
+        if let Some(expected_row) = line.strip_prefix("-- ") {
+            if let Some((_, expected)) = statements.last_mut() {
+                expected.push(expected_row);
+            }
+            continue;
+        }
+        pending += line;
+        if let Some(sql) = pending.strip_suffix(';') {
+            statements.push((sql.to_string(), Vec::new()));
+            pending.clear();
+        } else if !pending.is_empty() {
+            pending.push('\n');
+        }
+    }
+    statements
+}
+
+fn check_fixture(name: &str, text: &str) {
+    let statements = parse_fixture(text);
+    assert!(statements.len() > 5, "{name} has too few statements");
+    let mut mismatches = String::new();
+    for shards in [1, 3, 8] {
+        for (label, default_sharding) in DefaultSharding::ALL {
+            let mut cluster =
+                Cluster::new(Settings { shards, default_sharding, ..Settings::default() });
+            for (statement, expected) in &statements {
+                let mut rows = try_query_rows(&mut cluster, statement)
+                    .unwrap_or_else(|error| alloc::vec![format!("ERROR {}", error.state.code())]);
+                if !statement.to_lowercase().contains("order by") {
+                    rows.sort();
+                }
+                if rows != *expected && mismatches.len() < 20_000 {
+                    mismatches += &format!(
+                        "{shards} shards, by {label}: {statement}\n{rows:?}\n{expected:?}\n\n"
+                    );
+                }
+            }
+        }
+    }
+    assert!(mismatches.is_empty(), "{name}:\n{mismatches}");
+}
+
+#[test]
+fn sqlstates() {
+    check_fixture("sqlstates", include_str!("postgres_fixtures/sqlstates.sql"));
+}
+
+#[test]
+fn returning() {
+    check_fixture("returning", include_str!("postgres_fixtures/returning.sql"));
+}
+
+#[test]
+fn window_frames() {
+    check_fixture("frames", include_str!("postgres_fixtures/frames.sql"));
+}
+
+#[test]
+fn recursive_ctes() {
+    check_fixture("recursive", include_str!("postgres_fixtures/recursive.sql"));
+}
+
+#[test]
+fn lateral_joins() {
+    check_fixture("lateral", include_str!("postgres_fixtures/lateral.sql"));
+}
+
+#[test]
+fn datetime_arithmetic() {
+    check_fixture("times", include_str!("postgres_fixtures/times.sql"));
+}
+
+#[test]
+fn row_comparisons() {
+    check_fixture("rows", include_str!("postgres_fixtures/rows.sql"));
+}
+
+#[test]
+fn update_from_and_delete_using() {
+    check_fixture("sources", include_str!("postgres_fixtures/sources.sql"));
+}
+
+#[test]
+fn on_conflict() {
+    check_fixture("conflict", include_str!("postgres_fixtures/conflict.sql"));
+}
+
+#[test]
+fn numeric_precision() {
+    check_fixture("numeric", include_str!("postgres_fixtures/numeric.sql"));
+}
+
+#[test]
+fn integer_overflow() {
+    check_fixture("integer_overflow", include_str!("postgres_fixtures/integer_overflow.sql"));
+}
+
+#[test]
+fn ctes_in_dml() {
+    check_fixture("with", include_str!("postgres_fixtures/with.sql"));
+}
+
+#[test]
+fn add_and_drop_column() {
+    check_fixture("alter", include_str!("postgres_fixtures/alter.sql"));
+}
+
+#[test]
+fn variances_are_merged_exactly() {
+    check_fixture("variance", include_str!("postgres_fixtures/variance.sql"));
+}
+
+#[test]
+fn time_zones() {
+    check_fixture("zones", include_str!("postgres_fixtures/zones.sql"));
+}
+
+#[test]
+fn partial_indexes() {
+    check_fixture("partial", include_str!("postgres_fixtures/partial.sql"));
+}

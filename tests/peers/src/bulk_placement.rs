@@ -1,0 +1,69 @@
+//! Times every placement strategy on a million keys, including one join and one leave.
+
+use std::time::{Duration, Instant};
+
+use shardlab::LABS;
+use shardlab::labs::placement;
+use shardlab::session::Session;
+
+use crate::measure::report_target;
+
+/// Work budget per step, in events. Matches the web worker.
+const STEP_BUDGET: u32 = 12_500;
+/// Measurement rounds. The fastest is reported.
+const ROUNDS: usize = 3;
+
+/// A scenario with one cluster per placement strategy.
+fn scenario() -> String {
+    let mut text = String::new();
+    for strategy in shardlab::labs::placement::views::STRATEGIES {
+        let name = strategy.split(',').next().unwrap_or(strategy);
+        text += &format!("place {name}: {strategy}, 10 nodes\n");
+    }
+    text + "load 1000000 keys \"{tenant}:{n}\"\n"
+}
+
+/// Returns the time for key generation and for each strategy.
+fn round(text: &str) -> (Duration, Vec<(String, Duration)>) {
+    let started = Instant::now();
+    let mut session = Session::open_incremental(LABS, text);
+    let mut keygen_time = started.elapsed();
+    let mut times = vec![Duration::ZERO; session.clusters_of::<placement::Process>().len()];
+    let mut placed = 0;
+    while session.has_pending_work() {
+        let started = Instant::now();
+        session.compute(STEP_BUDGET);
+        let progress = session.startup_progress();
+        let clusters_done = progress.map_or(times.len(), |progress| progress.clusters_done);
+        let placing =
+            clusters_done > placed || progress.is_some_and(|progress| progress.is_placing_keys);
+        let time = if placing { &mut times[placed] } else { &mut keygen_time };
+        *time += started.elapsed();
+        placed = clusters_done;
+    }
+    let rows = session.clusters_of::<placement::Process>().into_iter().zip(times).filter_map(
+        |(cluster, time)| {
+            let started = Instant::now();
+            let row = placement::views::comparison_row(session.cluster_nodes(cluster))?;
+            Some((row.strategy.to_owned(), time + started.elapsed()))
+        },
+    );
+    (keygen_time, rows.collect())
+}
+
+/// Prints each strategy's time, and the sum.
+pub(crate) fn bulk_placement() -> bool {
+    let text = scenario();
+    let sum = |timings: &(Duration, Vec<(String, Duration)>)| {
+        timings.0 + timings.1.iter().map(|timing| timing.1).sum::<Duration>()
+    };
+    let Some(best) = (0..ROUNDS).map(|_| round(&text)).min_by_key(sum) else { return false };
+    println!("bulk placement: 1,000,000 keys on 10 nodes, then one join and one leave");
+    println!("  {:<42} {:>13.1} ms", "key generation and hashing", best.0.as_secs_f64() * 1e3);
+    for (strategy, time) in &best.1 {
+        println!("  {strategy:<42} {:>13.1} ms", time.as_secs_f64() * 1e3);
+    }
+    let total = sum(&best);
+    let measured = format!("{:.0} ms", total.as_secs_f64() * 1e3);
+    report_target("  total, native", &measured, "2 s at most", total <= Duration::from_secs(2))
+}

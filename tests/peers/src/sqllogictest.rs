@@ -1,0 +1,141 @@
+//! Uses the sqllogictest corpus to compare speed with SQLite and parsing with sqlparser.
+//!
+//! sqlparser's AST is printed fully parenthesized and parsed again by us. If the parsers agree on
+//! precedence, the result equals our AST of the original.
+
+use std::ops::ControlFlow;
+use std::path::{Path, PathBuf};
+
+use rusqlite::Connection;
+use shardlab::sql::parse::parse;
+use shardlab::sql::{Cluster, Dialect, Settings};
+use shardlab_cli::sql::slt;
+use sqlparser::ast::{BinaryOperator, Expr, visit_expressions_mut};
+use sqlparser::dialect::SQLiteDialect;
+use sqlparser::parser::Parser;
+
+use crate::measure::report_target;
+use crate::sql::time_ms;
+
+fn collect_test_files(dir: &Path, found: &mut Vec<PathBuf>) {
+    for path in dir.read_dir().into_iter().flatten().flatten().map(|it| it.path()) {
+        // Skip SQLite-specific tests.
+        if path.is_dir() && !path.ends_with("evidence") {
+            collect_test_files(&path, found);
+        } else if path.extension().is_some_and(|end| end == "test") {
+            found.push(path);
+        }
+    }
+}
+
+/// Precedence of the operators that our parser flattens into left-associative chains.
+fn precedence(expr: &Expr) -> Option<u8> {
+    let Expr::BinaryOp { op, .. } = expr else { return None };
+    match op {
+        BinaryOperator::Or => Some(1),
+        BinaryOperator::And => Some(2),
+        BinaryOperator::Plus | BinaryOperator::Minus => Some(3),
+        BinaryOperator::Multiply | BinaryOperator::Divide | BinaryOperator::Modulo => Some(4),
+        _ => None,
+    }
+}
+
+/// Prints `text` with parentheses that make sqlparser's grouping explicit.
+fn parenthesize(text: &str) -> Option<String> {
+    let parser = Parser::new(&SQLiteDialect {}).with_recursion_limit(400);
+    let mut statements = parser.try_with_sql(text).ok()?.parse_statements().ok()?;
+    let _ = visit_expressions_mut(&mut statements, |expr| {
+        let outer_precedence = precedence(expr);
+        let parts = match expr {
+            Expr::BinaryOp { left, right, .. }
+                if outer_precedence.is_some() && precedence(left) == outer_precedence =>
+            {
+                vec![right]
+            }
+            Expr::BinaryOp { left, right, .. } => vec![left, right],
+            Expr::Between { expr, low, high, .. } => vec![expr, low, high],
+            Expr::UnaryOp { expr, .. } if matches!(**expr, Expr::Value(_)) => Vec::new(),
+            Expr::UnaryOp { expr, .. }
+            | Expr::IsNull(expr)
+            | Expr::IsNotNull(expr)
+            | Expr::InList { expr, .. }
+            | Expr::InSubquery { expr, .. } => vec![expr],
+            _ => Vec::new(),
+        };
+        for part in parts {
+            let inner = std::mem::replace(&mut **part, Expr::value(sqlparser::ast::Value::Null));
+            **part = Expr::Nested(inner.into());
+        }
+        ControlFlow::<()>::Continue(())
+    });
+    Some(statements.iter().map(|it| format!("{it};")).collect())
+}
+
+/// Our AST without source positions.
+fn normalized_ast(text: &str) -> Option<String> {
+    let statements = parse(text, Dialect::Sqlite).ok()?;
+    let debug_text = format!("{statements:?}");
+    let is_position = |word: &&str| ["from:", "to:", "height:"].contains(word);
+    let mut previous = "";
+    let words = debug_text.split(' ').filter(|word| {
+        let is_number = word.starts_with(|it: char| it.is_ascii_digit());
+        !(is_position(&std::mem::replace(&mut previous, word)) && is_number)
+    });
+    Some(words.collect())
+}
+
+pub(crate) fn sqllogictest() -> bool {
+    let mut paths = Vec::new();
+    collect_test_files(
+        &Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../shared/outside/slt"),
+        &mut paths,
+    );
+    if paths.is_empty() {
+        println!("skipped: sqllogictest corpus not found");
+        return true;
+    }
+    let (mut our_ms, mut sqlite_ms, mut count, mut rejected, mut mismatches) = (0.0, 0.0, 0, 0, 0);
+    for path in paths {
+        let text = std::fs::read(&path).expect("failed to read the file");
+        let records = slt::parse(&path, &String::from_utf8_lossy(&text), "sqlite")
+            .expect("failed to parse the file");
+        let mut cluster =
+            Cluster::new(Settings { shards: 1, dialect: Dialect::Sqlite, ..Settings::default() });
+        let sqlite = Connection::open_in_memory().expect("failed to open SQLite");
+        for batch in records.chunks(500) {
+            our_ms += time_ms(|| batch.iter().for_each(|it| drop(cluster.run(&it.sql)))).0;
+            let run_sqlite = |text: &str| {
+                sqlite.prepare(text)?.query_map([], |_| Ok(()))?.collect::<Result<(), _>>()
+            };
+            sqlite_ms += time_ms(|| batch.iter().for_each(|it| drop(run_sqlite(&it.sql)))).0;
+        }
+        for record in &records {
+            count += 1;
+            let Some(parenthesized) = parenthesize(&record.sql) else {
+                rejected += 1;
+                continue;
+            };
+            if normalized_ast(&record.sql)
+                .is_none_or(|ast| Some(ast) != normalized_ast(&parenthesized))
+            {
+                mismatches += 1;
+                if mismatches <= 5 {
+                    println!("{}\n  sqlparser reads: {parenthesized}", record.sql.trim());
+                }
+            }
+        }
+    }
+    let (ratio, target) = (our_ms / sqlite_ms, format!("5x at most; {:.1} s", sqlite_ms / 1e3));
+    let parse_target = format!("0 of {count}; sqlparser rejects {rejected}");
+    report_target(
+        "sqllogictest on one shard vs SQLite",
+        &format!("{ratio:.2}x"),
+        &target,
+        ratio <= 5.0,
+    ) & report_target(
+        "statements that sqlparser parses differently",
+        &mismatches.to_string(),
+        &parse_target,
+        mismatches == 0,
+    )
+}

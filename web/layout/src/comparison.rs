@@ -1,0 +1,282 @@
+//! Compares metrics across clusters and ranks the best and worst values.
+
+use super::comparison_spec::ComparisonSpec;
+
+/// One cluster's value of a metric.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct MetricCell {
+    /// A dash if the value is absent.
+    pub formatted: String,
+    pub rank: Option<Rank>,
+    pub permille_of_max: u32,
+    /// In millionths of the base unit.
+    pub value: i64,
+    pub is_present: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Rank {
+    Best,
+    Worst,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ComparedMetric {
+    pub name: String,
+    /// Column header; empty if the comparison does not list this metric.
+    pub header: &'static str,
+    pub description: &'static str,
+    /// One per cluster.
+    pub cells: Vec<MetricCell>,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub struct Measurement<'m> {
+    pub name: &'m str,
+    /// Cluster index.
+    pub column: usize,
+    pub formatted: &'m str,
+    /// In millionths of the base unit.
+    pub value: i64,
+    pub description: &'static str,
+}
+
+/// Returns the primary metrics (`expected`, then those in `spec`) and the rest, with all-zero
+/// metrics last.
+#[must_use]
+pub fn compare_clusters<'m>(
+    metrics: impl Iterator<Item = Measurement<'m>>,
+    cluster_count: usize,
+    spec: &ComparisonSpec,
+    expected: &[String],
+) -> (Vec<ComparedMetric>, Vec<ComparedMetric>) {
+    let is_expected = |name: &str| expected.iter().any(|metric| metric == name);
+    let header = |name: &str| {
+        spec.primary.iter().find(|(metric, _)| *metric == name).map_or("", |(_, header)| *header)
+    };
+    let mut primary_names: Vec<&str> = expected.iter().map(String::as_str).collect();
+    primary_names
+        .extend(spec.primary.iter().map(|(name, _)| *name).filter(|name| !is_expected(name)));
+    let mut compared: Vec<ComparedMetric> = Vec::new();
+    for Measurement { name, column, formatted, value, description } in metrics {
+        let index = compared.iter().position(|metric| metric.name == name).unwrap_or_else(|| {
+            let cells = vec![
+                MetricCell { formatted: "–".to_owned(), ..MetricCell::default() };
+                cluster_count
+            ];
+            compared.push(ComparedMetric {
+                name: name.to_owned(),
+                header: header(name),
+                description,
+                cells,
+            });
+            compared.len() - 1
+        });
+        let formatted = formatted.to_owned();
+        compared[index].cells[column] =
+            MetricCell { formatted, value, is_present: true, ..MetricCell::default() };
+    }
+    let all_zero = |metric: &ComparedMetric| metric.cells.iter().all(|cell| cell.value == 0);
+    // All-zero metrics, such as latency without a workload, are uninformative.
+    let priority = |metric: &ComparedMetric| {
+        let position = primary_names.iter().position(|name| *name == metric.name);
+        position.filter(|_| spec.keeps_zeros || !all_zero(metric))
+    };
+    let (mut primary, mut rest) = (Vec::new(), Vec::new());
+    // One pass per priority; there are few metrics.
+    for position in 0..primary_names.len() + 2 {
+        let remaining = core::mem::take(&mut compared);
+        for metric in remaining {
+            let priority = priority(&metric);
+            if priority.unwrap_or(primary_names.len() + usize::from(all_zero(&metric))) != position
+            {
+                compared.push(metric);
+            } else if priority.is_some() {
+                primary.push(metric);
+            } else {
+                rest.push(metric);
+            }
+        }
+    }
+    for metric in &mut primary {
+        rank_cells(&mut metric.cells, metric.name == "throughput");
+    }
+    super::placement_comparison::rank_movement(&mut primary);
+    // For unlisted metrics it is unknown whether higher or lower is better.
+    for metric in primary.iter_mut().filter(|metric| metric.header.is_empty()) {
+        metric.cells.iter_mut().for_each(|cell| cell.rank = None);
+    }
+    (primary, rest)
+}
+
+/// Empty if there is no such metric.
+#[must_use]
+pub fn find_cells<'f>(compared: &'f [ComparedMetric], name: &str) -> &'f [MetricCell] {
+    compared.iter().find(|metric| metric.name == name).map_or(&[], |metric| &metric.cells)
+}
+
+impl MetricCell {
+    /// The value in its base unit.
+    #[must_use]
+    pub fn in_base_units(&self) -> f64 {
+        self.value as f64 / 1e6
+    }
+}
+
+impl ComparedMetric {
+    /// A standalone name. Unlike a column header, it says when the metric covers only reads.
+    #[must_use]
+    pub fn title(&self) -> String {
+        match self.header.is_empty()
+            || self.name.starts_with("read-p")
+            || self.name.ends_with("-per-read")
+        {
+            true => self.name.replace('-', " ").replace("p999", "p99.9"),
+            false => self.header.to_owned(),
+        }
+    }
+}
+
+/// Sets relative sizes, and ranks the extremes unless all values are equal.
+pub(super) fn rank_cells(cells: &mut [MetricCell], higher_is_better: bool) {
+    let present_values = || cells.iter().filter(|cell| cell.is_present).map(|cell| cell.value);
+    let (Some(min), Some(max)) = (present_values().min(), present_values().max()) else { return };
+    for cell in cells.iter_mut() {
+        cell.permille_of_max =
+            (i128::from(cell.value.max(0)) * 1_000 / i128::from(max.max(1))) as u32;
+    }
+    if min == max {
+        return;
+    }
+    let (best, worst) = if higher_is_better { (max, min) } else { (min, max) };
+    // Values that display identically share a rank.
+    let formatted = |expected: i64| {
+        Some(cells.iter().find(|it| it.is_present && it.value == expected)?.formatted.clone())
+    };
+    let (best, worst) = (formatted(best), formatted(worst));
+    for cell in cells.iter_mut().filter(|_| best != worst) {
+        cell.rank = match Some(&cell.formatted) {
+            formatted if formatted == best.as_ref() => Some(Rank::Best),
+            formatted if formatted == worst.as_ref() => Some(Rank::Worst),
+            _ => None,
+        };
+    }
+}
+
+/// Clears ranks that may be noise. A rank stays only if the cluster's range over other seeds lies
+/// strictly on the same side of the range of every differently ranked cluster.
+pub fn retain_robust_ranks(cells: &mut [MetricCell], ranges: &[Option<(f64, f64)>]) {
+    let original: Vec<_> = cells.iter().map(|cell| (cell.rank, cell.value)).collect();
+    for (cell, range) in cells.iter_mut().zip(ranges) {
+        let is_robust = range.is_some_and(|range| {
+            let others = original.iter().zip(ranges).filter(|((rank, _), _)| *rank != cell.rank);
+            others.filter_map(|((_, value), span)| Some((*value, (*span)?))).all(
+                |(value, other)| {
+                    if cell.value < value { range.1 < other.0 } else { other.1 < range.0 }
+                },
+            )
+        });
+        cell.rank = cell.rank.filter(|_| is_robust);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::comparison_spec::{READ_COMPARISON, REQUEST_COMPARISON};
+
+    #[test]
+    fn relative_sizes_of_large_values_do_not_overflow() {
+        let cell = |value: i64| MetricCell { value, is_present: true, ..MetricCell::default() };
+        let mut cells = [cell(1 << 61), cell(1 << 62)];
+        rank_cells(&mut cells, false);
+        assert_eq!(cells.map(|cell| cell.permille_of_max), [500, 1_000]);
+    }
+
+    #[test]
+    fn rank_requires_disjoint_seed_ranges() {
+        let ranks = |metric_index: usize, ranges: [Option<(f64, f64)>; 3]| {
+            let mut cells = comparison(true).0.swap_remove(metric_index).cells;
+            retain_robust_ranks(&mut cells, &ranges);
+            cells.iter().map(|cell| cell.rank).collect::<Vec<_>>()
+        };
+        let (best, worst) = (Some(Rank::Best), Some(Rank::Worst));
+        assert_eq!(ranks(0, [None; 3]), [None; 3]);
+        assert_eq!(
+            ranks(0, [(8.0, 9.0), (11.0, 13.0), (10.0, 12.0)].map(Some)),
+            [worst, None, None]
+        );
+        assert_eq!(
+            ranks(0, [(8.0, 9.0), (12.0, 13.0), (10.0, 11.0)].map(Some)),
+            [worst, best, None]
+        );
+        // The other seeds contradict the ranking.
+        assert_eq!(ranks(0, [(14.0, 15.0), (8.0, 9.0), (10.0, 11.0)].map(Some)), [None; 3]);
+        // Two clusters tie.
+        assert_eq!(ranks(1, [(19.0, 21.0), (7.0, 9.0), (7.0, 8.0)].map(Some)), [worst, best, best]);
+    }
+    /// Metric name, cluster index, formatted value and raw value.
+
+    const METRICS: [(&str, usize, &str, i64); 11] = [
+        ("failed", 0, "0", 0),
+        ("keys", 0, "4", 4),
+        ("read-p50", 0, "20 ms", 20),
+        ("read-p50", 1, "8 ms", 8),
+        ("read-p50", 2, "8 ms", 8),
+        ("throughput", 0, "9 /s", 9),
+        ("throughput", 1, "12 /s", 12),
+        ("throughput", 2, "11 /s", 11),
+        ("stale-reads", 0, "0", 0),
+        ("stale-reads", 1, "0", 0),
+        ("stale-reads", 2, "0", 0),
+    ];
+
+    fn measurements() -> impl Iterator<Item = Measurement<'static>> {
+        let to_measurement = |(name, column, formatted, value)| Measurement {
+            name,
+            column,
+            formatted,
+            value,
+            description: "",
+        };
+        METRICS.into_iter().map(to_measurement)
+    }
+
+    fn comparison(reads: bool) -> (Vec<ComparedMetric>, Vec<ComparedMetric>) {
+        compare_clusters(
+            measurements(),
+            3,
+            if reads { &READ_COMPARISON } else { &REQUEST_COMPARISON },
+            &[],
+        )
+    }
+
+    #[test]
+    fn primary_metrics_come_first() {
+        let (primary, rest) = comparison(true);
+        let names = |compared: &[ComparedMetric]| -> Vec<String> {
+            compared.iter().map(|metric| metric.name.clone()).collect()
+        };
+        assert_eq!(names(&primary), ["throughput", "read-p50", "stale-reads"]);
+        assert_eq!(names(&rest), ["keys", "failed"]);
+        assert_eq!(rest[0].cells[1].formatted, "–");
+        assert_eq!(names(&comparison(false).0), ["throughput"]);
+        let expected = ["keys".to_owned(), "stale-reads".to_owned()];
+        let (primary, _) = compare_clusters(measurements(), 3, &REQUEST_COMPARISON, &expected);
+        assert_eq!(names(&primary), ["keys", "throughput"]);
+    }
+
+    #[test]
+    fn ranks_extremes_unless_all_equal() {
+        use Rank::{Best, Worst};
+        let (primary, _) = comparison(true);
+        let ranks = |index: usize| -> Vec<Option<Rank>> {
+            primary[index].cells.iter().map(|cell| cell.rank).collect()
+        };
+        assert_eq!(ranks(0), [Some(Worst), Some(Best), None]);
+        assert_eq!(ranks(1), [Some(Worst), Some(Best), Some(Best)]);
+        assert_eq!(ranks(2), [None, None, None]);
+        let shares: Vec<u32> = primary[1].cells.iter().map(|cell| cell.permille_of_max).collect();
+        assert_eq!(shares, [1_000, 400, 400]);
+    }
+}

@@ -1,0 +1,80 @@
+//! Defines the metrics by which clusters are compared. Labs may supply their own definitions.
+
+use super::comparison::ComparedMetric;
+
+#[derive(Debug)]
+pub struct ComparisonSpec {
+    /// Name and column header of each metric in the main table, which should show speed, cost and
+    /// correctness without scrolling.
+    pub primary: &'static [(&'static str, &'static str)],
+    /// Keeps primary metrics that are zero for every cluster.
+    pub keeps_zeros: bool,
+    pub applies_without_workload: bool,
+    /// Plotted in a parameter sweep.
+    pub curves: [CurveSpec; 3],
+    /// Overrides the default latency summary.
+    pub summarize: fn(&SummaryInput<'_>) -> Option<String>,
+}
+
+impl PartialEq for ComparisonSpec {
+    fn eq(&self, other: &Self) -> bool {
+        self.primary == other.primary
+    }
+}
+
+/// A metric to plot against the swept parameter.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct CurveSpec {
+    pub metric: &'static str,
+    pub title: &'static str,
+    pub unit: &'static str,
+    /// Factor that converts the metric's value to `unit`.
+    pub scale: f64,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+pub struct SummaryInput<'a> {
+    pub primary: &'a [ComparedMetric],
+    /// Cluster names.
+    pub names: &'a [String],
+    /// Names of the metrics in the scenario's expectations.
+    pub expected: &'a [String],
+    /// A summary of the `expected` metrics already distinguishes the clusters.
+    pub has_expectation_summary: bool,
+    /// Another run is overlaid for comparison.
+    pub has_overlay: bool,
+    pub has_expected_violation: bool,
+}
+
+pub const REQUEST_COMPARISON: ComparisonSpec = ComparisonSpec {
+    primary: &[
+        ("throughput", "throughput"),
+        ("p50", "p50"),
+        ("p99", "p99"),
+        ("p999", "p99.9"),
+        ("messages", "messages"),
+        ("stale-reads", "stale reads"),
+    ],
+    keeps_zeros: false,
+    applies_without_workload: false,
+    curves: [
+        CurveSpec { metric: "throughput", title: "throughput", unit: "/s", scale: 1.0 },
+        CurveSpec { metric: "p99", title: "p99 latency", unit: "us", scale: 1e6 },
+        CurveSpec { metric: "failed", title: "failed requests", unit: "", scale: 1.0 },
+    ],
+    summarize: |_| None,
+};
+
+pub const READ_COMPARISON: ComparisonSpec = ComparisonSpec {
+    primary: &[
+        ("throughput", "throughput"),
+        ("read-p50", "p50"),
+        ("messages-per-read", "messages"),
+        ("staleness-max", "stale"),
+        ("stale-reads", "stale reads"),
+        ("read-p99", "p99"),
+        ("read-p999", "p99.9"),
+    ],
+    keeps_zeros: true,
+    ..REQUEST_COMPARISON
+};

@@ -1,0 +1,91 @@
+//! Plots sorted node loads to show how balanced a placement is.
+
+use super::chart::{AxisSpec, Plot, PlotSeries};
+
+pub struct PlacementLoad {
+    pub name: String,
+    /// Key count per node.
+    pub keys: Vec<u32>,
+    /// Per-node capacity under bounded loads.
+    pub bound: Option<u32>,
+}
+
+/// Added to a palette index to get the same color, dashed.
+const DASHED_COLOR_OFFSET: usize = 8;
+
+const MAX_PLACEMENTS: usize = 8;
+
+/// One descending line per placement and one line per bound. `None` with fewer than three nodes, no
+/// keys or too many placements.
+#[must_use]
+pub fn plot(placements: &[PlacementLoad]) -> Option<Plot> {
+    let max_nodes = placements.iter().map(|it| it.keys.len()).max()?;
+    if max_nodes < 3
+        || placements.len() > MAX_PLACEMENTS
+        || placements.iter().all(|it| total_keys(it) == 0.0)
+    {
+        return None;
+    }
+    let mut lines = Vec::new();
+    for (color, placement) in placements.iter().enumerate() {
+        let mean = total_keys(placement) / placement.keys.len().max(1) as f64;
+        let relative = |keys: u32| f64::from(keys) / mean.max(f64::MIN_POSITIVE);
+        let mut keys = placement.keys.clone();
+        keys.sort_by(|a, b| b.cmp(a));
+        let points = (1..).zip(&keys).map(|(rank, keys)| (f64::from(rank), Some(relative(*keys))));
+        lines.push(PlotSeries { name: placement.name.clone(), color, points: points.collect() });
+        if let Some(bound) = placement.bound {
+            let points = [1.0, keys.len() as f64].map(|rank| (rank, Some(relative(bound))));
+            let name = format!("{} max", placement.name);
+            lines.push(PlotSeries {
+                name,
+                color: color + DASHED_COLOR_OFFSET,
+                points: points.into(),
+            });
+        }
+    }
+    Some(Plot {
+        title: "Node load relative to the mean, sorted".to_owned(),
+        x_axis: AxisSpec { title: "nodes", unit: "", log: false },
+        y_axis: AxisSpec { title: "load / mean", unit: "", log: false },
+        lines,
+        shaded_ranges: Vec::new(),
+        bands: Vec::new(),
+    })
+}
+
+fn total_keys(placement: &PlacementLoad) -> f64 {
+    placement.keys.iter().map(|keys| f64::from(*keys)).sum()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn placement(name: &str, keys: &[u32], bound: Option<u32>) -> PlacementLoad {
+        PlacementLoad { name: name.to_owned(), keys: keys.into(), bound }
+    }
+
+    #[test]
+    fn sorts_descending_and_plots_bound() {
+        let ring = placement("ring", &[10, 60, 20], None);
+        let bounded = placement("bounded", &[33, 24, 33], Some(33));
+        let plot = plot(&[ring, bounded]).expect("three loaded nodes should produce a plot");
+        let values = |line: &PlotSeries| line.points.iter().map(|it| it.1.unwrap_or(0.0)).collect();
+        let lines: Vec<(&str, Vec<f64>)> =
+            plot.lines.iter().map(|line| (line.name.as_str(), values(line))).collect();
+        assert_eq!(lines[0].1, [2.0, 20.0 / 30.0, 10.0 / 30.0]);
+        assert_eq!((lines[1].0, lines[2].0), ("bounded", "bounded max"));
+        assert!(
+            (lines[2].1[0] - lines[1].1[0]).abs() < 1e-9,
+            "the most loaded node should be at the bound"
+        );
+    }
+
+    #[test]
+    fn no_plot_for_trivial_input() {
+        assert_eq!(plot(&[]), None);
+        assert_eq!(plot(&[placement("two", &[1, 2], None)]), None);
+        assert_eq!(plot(&[placement("empty", &[0, 0, 0, 0], None)]), None);
+    }
+}

@@ -1,0 +1,162 @@
+//! Compares placement strategies by load balance and data movement.
+
+use super::chart::{AxisSpec, Plot, PlotSeries};
+use super::comparison::{ComparedMetric, MetricCell, Rank, find_cells, rank_cells};
+use super::comparison_spec::{ComparisonSpec, CurveSpec, REQUEST_COMPARISON};
+use super::summary::join_names;
+
+pub const PLACEMENT_COMPARISON: ComparisonSpec = ComparisonSpec {
+    primary: &[
+        ("balance", "max/mean load"),
+        ("moved", "keys moved"),
+        ("moved-bytes", "data moved"),
+        ("load-cv", "variation"),
+        ("fan-out", "nodes per query"),
+        ("unavailable", "unavailable"),
+        ("memory", "memory"),
+    ],
+    curves: [
+        CurveSpec { metric: "balance", title: "max/mean load", unit: "", scale: 1.0 },
+        VARIATION_CURVE,
+        CurveSpec { metric: "moved", title: "keys moved", unit: "%", scale: 1.0 },
+    ],
+    summarize: |input| {
+        (!input.has_expectation_summary || input.has_overlay)
+            .then(|| summarize_placements(input.primary, input.names))
+    },
+    ..REQUEST_COMPARISON
+};
+
+pub const VARIATION_CURVE: CurveSpec =
+    CurveSpec { metric: "load-cv", title: "coefficient of variation", unit: "", scale: 1.0 };
+/// In theory, load variation falls with the square root of this parameter.
+pub const VNODES_PARAMETER: &str = "vnodes";
+
+/// The standard term for a metric whose keyword differs from it.
+#[must_use]
+pub fn display_name(metric_name: &str) -> Option<&'static str> {
+    PLACEMENT_COMPARISON.curves[..2]
+        .iter()
+        .find(|curve| curve.metric == metric_name)
+        .map(|curve| curve.title)
+}
+
+/// Movement within a tenth of the minimum ties for best, because a node may get too few keys by
+/// chance.
+const TIE_DIVISOR: i64 = 10;
+
+/// Placements whose max/mean load exceeds this (in millionths) are not ranked by movement.
+const MAX_RANKED_IMBALANCE: i64 = 2_000_000;
+
+/// Ranks placements by keys moved. Excludes badly imbalanced ones, because leaving all keys on one
+/// node moves none.
+pub(super) fn rank_movement(primary: &mut [ComparedMetric]) {
+    let balance = find_cells(primary, "balance").to_vec();
+    let moved = primary.iter_mut().find(|metric| metric.name == "moved" && !balance.is_empty());
+    let Some(ComparedMetric { cells, .. }) = moved else { return };
+    let exclude_imbalanced = |(cell, balance): (&MetricCell, &MetricCell)| {
+        let is_present = cell.is_present && balance.value <= MAX_RANKED_IMBALANCE;
+        MetricCell { rank: None, is_present, ..cell.clone() }
+    };
+    let mut ranked: Vec<MetricCell> = cells.iter().zip(&balance).map(exclude_imbalanced).collect();
+    rank_cells(&mut ranked, false);
+    let values = || ranked.iter().filter(|it| it.is_present).map(|it| it.value);
+    let min = values().min().unwrap_or(0);
+    let is_near_min = |value: i64| value <= min + min / TIE_DIVISOR;
+    let has_clear_difference = !values().all(is_near_min);
+    for (cell, ranked) in cells.iter_mut().zip(&ranked) {
+        let rank = if is_near_min(ranked.value) { Some(Rank::Best) } else { ranked.rank };
+        cell.rank = rank.filter(|_| has_clear_difference && ranked.is_present);
+    }
+}
+
+fn summarize_placements(primary: &[ComparedMetric], names: &[String]) -> String {
+    let best = primary.iter().filter_map(|metric| {
+        let best_cells =
+            metric.cells.iter().zip(names).filter(|(cell, _)| cell.rank == Some(Rank::Best));
+        let (cells, best): (Vec<_>, Vec<&str>) =
+            best_cells.map(|(cell, name)| (cell, name.as_str())).unzip();
+        let formatted = &cells.first()?.formatted;
+        let label = match metric.name.as_str() {
+            "balance" => "The most even load",
+            "moved" => "The fewest keys moved",
+            _ => return None,
+        };
+        (best.len() <= 3).then(|| format!("{label}: {} with {formatted}.", join_names(&best)))
+    });
+    best.take(2).collect::<Vec<_>>().join(" ")
+}
+
+/// Scatter plot of keys moved against balance; `None` unless both were measured.
+#[must_use]
+pub fn movement_plot(primary: &[ComparedMetric], names: &[String]) -> Option<Plot> {
+    let find = |metric_name: &str| primary.iter().find(|metric| metric.name == metric_name);
+    let (moved, balance) = (find("moved")?, find("balance")?);
+    let cells = names.iter().zip(&moved.cells).zip(&balance.cells).enumerate();
+    let line = |(color, ((name, moved), balance)): (usize, ((&String, _), _))| {
+        let point = (MetricCell::in_base_units(moved), Some(MetricCell::in_base_units(balance)));
+        PlotSeries { name: name.clone(), color, points: vec![point] }
+    };
+    Some(Plot {
+        title: "Keys moved vs. load imbalance (lower left is best)".to_owned(),
+        x_axis: AxisSpec { title: "keys moved", unit: "%", log: false },
+        y_axis: AxisSpec { title: "max/mean load", unit: "", log: false },
+        lines: cells.map(line).collect(),
+        shaded_ranges: Vec::new(),
+        bands: Vec::new(),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::comparison::{Measurement, compare_clusters};
+
+    fn ranks(moved: [i64; 3], balance: [i64; 3]) -> Vec<Option<Rank>> {
+        let formatted = moved.map(|it| it.to_string());
+        let metrics = (0..3).flat_map(|column| {
+            let formatted = &formatted[column];
+            [("moved", moved[column]), ("balance", balance[column])].map(|(metric_name, value)| {
+                Measurement { name: metric_name, column, formatted, value, description: "" }
+            })
+        });
+        let (primary, _) = compare_clusters(metrics, 3, &PLACEMENT_COMPARISON, &[]);
+        find_cells(&primary, "moved").iter().map(|it| it.rank).collect()
+    }
+
+    #[test]
+    fn imbalanced_placement_is_unranked() {
+        let actual = ranks([0, 110_000, 890_000], [9_000_000, 1_100_000, 1_000_000]);
+        assert_eq!(actual, [None, Some(Rank::Best), Some(Rank::Worst)]);
+    }
+
+    #[test]
+    fn near_minimum_movement_ties() {
+        let ranks = |moved| ranks(moved, [1_000_000; 3]);
+        assert_eq!(ranks([106, 111, 890]), [Some(Rank::Best), Some(Rank::Best), Some(Rank::Worst)]);
+        assert_eq!(ranks([106, 111, 112]), [None; 3]);
+    }
+
+    #[test]
+    fn summary_names_best_balance_and_movement() {
+        let cell = |formatted: &str, rank| MetricCell {
+            formatted: formatted.into(),
+            rank,
+            ..MetricCell::default()
+        };
+        let metric = |metric_name: &str, cells| ComparedMetric {
+            name: metric_name.into(),
+            header: "",
+            description: "",
+            cells,
+        };
+        let primary = [
+            metric("balance", vec![cell("1.2", None), cell("1.01", Some(Rank::Best))]),
+            metric("moved", vec![cell("9 %", Some(Rank::Best)), cell("80 %", Some(Rank::Worst))]),
+        ];
+        let names = ["ring", "maglev"].map(String::from);
+        let expected =
+            "The most even load: maglev with 1.01. The fewest keys moved: ring with 9 %.";
+        assert_eq!(summarize_placements(&primary, &names), expected);
+    }
+}

@@ -1,0 +1,275 @@
+//! Layout of a replica group: nodes on an ellipse, clients to the left, logs below.
+
+use std::f64::consts::TAU;
+
+use super::point::{Point, Rect, format_px};
+use super::ring_layout::{NodePosition, RingGeometry, labels_overlap};
+
+const LOG_ROW_HEIGHT: f64 = 27.0;
+/// Header, scroll bar and legend.
+const LOG_CHROME_HEIGHT: f64 = 54.0;
+/// Includes the title.
+const PREFERRED_RING_HEIGHT: f64 = 230.0;
+/// The logs are dropped if they would leave the ring less than this.
+const MIN_RING_HEIGHT: f64 = 130.0;
+/// Space in a thumbnail for the crown icon that marks the leader.
+const CROWN_HEIGHT: f64 = 8.0;
+
+/// Returns the ring and log areas. Logs go below the ring, beside it in a wide and short frame, or
+/// get zero height if they do not fit.
+#[must_use]
+pub fn split_frame(frame: Rect, rows: usize) -> (Rect, Rect) {
+    let preferred = rows as f64 * LOG_ROW_HEIGHT + LOG_CHROME_HEIGHT;
+    if frame.width >= 600.0 && frame.height < preferred + PREFERRED_RING_HEIGHT {
+        let left = frame.width * 0.5;
+        let log_height = preferred.min(frame.height);
+        let y = frame.y + ((frame.height - log_height) / 2.0).min(40.0);
+        let logs = Rect { x: frame.x + left, y, width: frame.width - left, height: log_height };
+        return (Rect { width: left, ..frame }, logs);
+    }
+    // On a phone the legend wraps to a second line.
+    let log_height = match frame.width < 480.0 {
+        true => (preferred + 16.0).min((frame.height * 0.5).max(frame.height - 190.0)),
+        false => preferred.min(frame.height * 0.5),
+    };
+    let log_height =
+        if rows > 0 && frame.height - log_height < MIN_RING_HEIGHT { 0.0 } else { log_height };
+    let ring_height = frame.height - log_height;
+    let logs = Rect { y: frame.y + ring_height, height: log_height, ..frame };
+    (Rect { height: ring_height, ..frame }, logs)
+}
+
+/// Evenly spaced, clockwise from twelve o'clock.
+#[must_use]
+pub fn angles(count: usize) -> Vec<f64> {
+    let step = TAU / count.max(1) as f64;
+    (0..count).map(|index| step * index as f64).collect()
+}
+
+/// Fits `count` nodes on an ellipse, reserving `title_height` pixels on top and optionally space for
+/// labels and clients. The result's `radius` and `band_width` hold the x and y radii.
+#[must_use]
+pub fn fit(
+    frame: Rect,
+    title_height: f64,
+    count: usize,
+    with_labels: bool,
+    has_clients: bool,
+) -> RingGeometry {
+    let client_margin = match has_clients {
+        true if with_labels && frame.width < 520.0 => 44.0_f64.min(frame.width * 0.3),
+        true if with_labels => 60.0,
+        true => client_inset(frame) + 12.0,
+        _ => 0.0,
+    };
+    let frame = Rect { x: frame.x + client_margin, width: frame.width - client_margin, ..frame };
+    // A thumbnail has no title but still needs space for the crown.
+    let title_height = if with_labels { title_height } else { title_height + CROWN_HEIGHT };
+    let (width, height) = (frame.width, (frame.height - title_height).max(60.0));
+    let step = TAU / count.max(1) as f64;
+    let show_labels = with_labels && (width >= 520.0 || count <= 3 && width >= 300.0);
+    let label_margin = if show_labels { 92.0 } else { 8.0 };
+    let preferred = (width.min(height) * 0.095).clamp(if with_labels { 11.0 } else { 8.0 }, 24.0);
+    // Leave space for the leader's crown and the election timer arcs.
+    let radius_y = (height / 2.0 - preferred - 12.0).clamp(12.0, 190.0);
+    let radius_x =
+        (width / 2.0 - preferred - label_margin).max(18.0).min((radius_y * 1.5).max(120.0));
+    let (radius_y, radius_x) = if count == 1 { (0.0, 0.0) } else { (radius_y, radius_x) };
+    let center = Point::new(frame.x + width / 2.0, frame.y + title_height + height / 2.0);
+    let angles = angles(count);
+    // Size nodes by the closest pair, so that their timer arcs do not touch.
+    let spacing = angles.windows(2).map(|pair| {
+        let (a, b) = (
+            ellipse_point(center, (radius_x, radius_y), pair[0]),
+            ellipse_point(center, (radius_x, radius_y), pair[1]),
+        );
+        a.distance(b)
+    });
+    let spacing = spacing.fold(radius_x.max(18.0) * step, f64::min);
+    let node_radius = preferred.min((spacing * 0.36).max(5.0));
+    let nodes: Vec<NodePosition> = angles
+        .into_iter()
+        .map(|angle| {
+            let center = ellipse_point(center, (radius_x, radius_y), angle);
+            let right = angle.sin() > -0.01;
+            let offset = if right { node_radius + 13.0 } else { -(node_radius + 13.0) };
+            let label = Point::new(center.x + offset, center.y - 3.0);
+            NodePosition {
+                center,
+                angle,
+                label: label,
+                anchor: if right { "start" } else { "end" },
+            }
+        })
+        .collect();
+    let show_labels = show_labels && !labels_overlap(&nodes, node_radius);
+    RingGeometry {
+        center,
+        radius: radius_x,
+        band_width: radius_y,
+        node_radius,
+        spacing,
+        nodes,
+        show_labels,
+        top: frame.y + title_height,
+    }
+}
+
+fn client_inset(frame: Rect) -> f64 {
+    (frame.width * 0.1).clamp(12.0, 30.0)
+}
+
+fn ellipse_point(center: Point, (radius_x, radius_y): (f64, f64), angle: f64) -> Point {
+    let unit = Point::default().polar(angle, 1.0);
+    Point::new(center.x + unit.x * radius_x, center.y + unit.y * radius_y)
+}
+
+#[must_use]
+pub fn client_positions(frame: Rect, title_height: f64, count: usize) -> Vec<Point> {
+    let height = frame.height - title_height;
+    let step = height / (count + 1) as f64;
+    (1..=count)
+        .map(|index| {
+            Point::new(frame.x + client_inset(frame), frame.y + title_height + step * index as f64)
+        })
+        .collect()
+}
+
+/// A fraction of a circle around the origin, starting at twelve o'clock.
+#[must_use]
+pub fn arc_path(radius: f64, fraction: f64) -> String {
+    let sweep = fraction.clamp(0.0, 0.999) * TAU;
+    if sweep < 0.01 {
+        return String::new();
+    }
+    let (start, end) = (Point::default().polar(0.0, radius), Point::default().polar(sweep, radius));
+    let large_arc = u8::from(sweep > TAU / 2.0);
+    let r = format_px(radius);
+    format!(
+        "M{} {}A{r} {r} 0 {large_arc} 1 {} {}",
+        format_px(start.x),
+        format_px(start.y),
+        format_px(end.x),
+        format_px(end.y)
+    )
+}
+
+/// Arcs along the member nodes; adjacent members are joined.
+#[must_use]
+pub fn membership_path(center: Point, radii: (f64, f64), members: &[bool]) -> String {
+    let step = TAU / members.len().max(1) as f64;
+    let mut path = String::new();
+    let radii = (radii.0.max(6.0), radii.1.max(6.0));
+    for (index, _) in members.iter().enumerate().filter(|(_, is_member)| **is_member) {
+        let next_is_member = members[(index + 1) % members.len()];
+        let middle = step * index as f64;
+        let start = ellipse_point(center, radii, middle - step * 0.3);
+        // Extend to the start of the next member's arc.
+        let offset = if next_is_member && members.len() > 1 { 0.7 } else { 0.3 };
+        let end = ellipse_point(center, radii, middle + step * offset);
+        let large_arc = u8::from(step * (0.3 + offset) > TAU / 2.0);
+        path.push_str(&format!(
+            "M{} {}A{} {} 0 {large_arc} 1 {} {}",
+            format_px(start.x),
+            format_px(start.y),
+            format_px(radii.0),
+            format_px(radii.1),
+            format_px(end.x),
+            format_px(end.y)
+        ));
+    }
+    path
+}
+
+/// The inclusive index range of the log tail to display.
+#[must_use]
+pub fn log_window(min_index: u64, last: u64, max_entries: u64) -> (u64, u64) {
+    let last = last.max(1);
+    let first = last.saturating_sub(max_entries - 1).max(min_index.min(last)).max(1);
+    (first, last)
+}
+
+/// Empty if all entries are visible.
+#[must_use]
+pub fn window_caption(first: u64, last: u64, longest_log_len: u64) -> String {
+    match first == 1 && longest_log_len <= last {
+        true => String::new(),
+        false => format!("Entries {first} to {last} of {longest_log_len}."),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn caption_is_empty_for_empty_log() {
+        let (first, last) = log_window(0, 0, 12);
+        assert_eq!(window_caption(first, last, 0), "");
+        assert_eq!(window_caption(9, 20, 20), "Entries 9 to 20 of 20.");
+    }
+
+    const FRAME: Rect = Rect { x: 10.0, y: 20.0, width: 700.0, height: 420.0 };
+
+    #[test]
+    fn ring_fits_above_logs() {
+        let (above, below) = split_frame(FRAME, 5);
+        assert_eq!(above.height + below.height, FRAME.height);
+        assert_eq!(below.y, above.y + above.height);
+        let (left, right) = split_frame(Rect { height: 300.0, ..FRAME }, 5);
+        assert_eq!((left.height, right.x), (300.0, left.x + left.width));
+        let short_frame = Rect { width: 180.0, height: 150.0, ..FRAME };
+        assert_eq!(
+            (split_frame(short_frame, 3).0, split_frame(short_frame, 3).1.height),
+            (short_frame, 0.0)
+        );
+        let geometry = fit(above, 46.0, 5, true, true);
+        for node in &geometry.nodes {
+            assert!(node.center.y - geometry.node_radius > above.y + 46.0, "{node:?}");
+            assert!(node.center.y + geometry.node_radius < below.y, "{node:?}");
+            let end = if node.anchor == "start" { 70.0 } else { -70.0 };
+            assert!((FRAME.x..FRAME.x + FRAME.width).contains(&(node.label.x + end)), "{node:?}");
+        }
+    }
+
+    #[test]
+    fn twenty_five_nodes_do_not_touch() {
+        let geometry = fit(FRAME, 46.0, 25, true, true);
+        let gap = geometry.nodes[0].center.distance(geometry.nodes[1].center);
+        assert!(gap > geometry.node_radius * 2.0, "{gap} {}", geometry.node_radius);
+    }
+
+    #[test]
+    fn three_nodes_do_not_touch_on_a_phone() {
+        let small = Rect { x: 0.0, y: 0.0, width: 128.0, height: 112.0 };
+        let geometry = fit(small, 40.0, 3, true, true);
+        for pair in [(0, 1), (1, 2), (2, 0)] {
+            let gap = geometry.nodes[pair.0].center.distance(geometry.nodes[pair.1].center);
+            assert!(gap > geometry.node_radius * 2.6, "{gap} {}", geometry.node_radius);
+        }
+    }
+
+    #[test]
+    fn arc_path_is_empty_at_zero_and_clamped_above_one() {
+        assert!(arc_path(10.0, 0.0).is_empty());
+        assert!(arc_path(10.0, 0.75).contains(" 1 1 "));
+        assert!(arc_path(10.0, 2.0).starts_with("M0 -10"));
+    }
+
+    #[test]
+    fn membership_path_has_one_arc_per_member() {
+        let path =
+            membership_path(Point::default(), (50.0, 50.0), &[true, true, false, true, false]);
+        assert_eq!(path.matches('M').count(), 3);
+        assert!(membership_path(Point::default(), (50.0, 50.0), &[false; 3]).is_empty());
+        assert!(membership_path(Point::default(), (50.0, 50.0), &[]).is_empty());
+    }
+
+    #[test]
+    fn log_window_shows_the_tail() {
+        assert_eq!(log_window(1, 80, 32), (49, 80));
+        assert_eq!(log_window(1, 5, 32), (1, 5));
+        assert_eq!(log_window(60, 80, 32), (60, 80));
+        assert_eq!(log_window(1, 0, 32), (1, 1));
+    }
+}

@@ -1,0 +1,243 @@
+//! Fits a ring, its nodes and their labels into a rectangle.
+
+use std::f64::consts::TAU;
+
+use super::point::{Point, Rect};
+use super::ring;
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct RingGeometry {
+    pub center: Point,
+    /// Radius of the ownership band's center line.
+    pub radius: f64,
+    /// Width of the ownership band.
+    pub band_width: f64,
+    pub node_radius: f64,
+    /// Minimum distance between node centers.
+    pub spacing: f64,
+    /// In input order.
+    pub nodes: Vec<NodePosition>,
+    pub show_labels: bool,
+    /// The y above which the title is drawn.
+    pub top: f64,
+}
+
+impl RingGeometry {
+    /// `None` if the name would overlap its neighbor's.
+    #[must_use]
+    pub fn name_font_size(&self, name: &str) -> Option<f64> {
+        let size = (self.node_radius * 0.62).clamp(7.0, 14.0);
+        (name.chars().count() as f64 * size * 0.62 < self.spacing).then_some(size)
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct NodePosition {
+    pub center: Point,
+    pub angle: f64,
+    pub label: Point,
+    /// The label's SVG `text-anchor`.
+    pub anchor: &'static str,
+}
+
+/// Width and height of a two-line node label.
+const LABEL_SIZE: (f64, f64) = (68.0, 27.0);
+
+/// Places nodes near `angles`, reserving `title_height` pixels on top. Labels go beside the nodes or above
+/// and below them, whichever leaves the larger ring, and are omitted if they would overlap.
+#[must_use]
+pub fn fit(frame: Rect, title_height: f64, angles: &[f64]) -> RingGeometry {
+    let side = frame.width.min(frame.height - title_height);
+    if side >= 300.0 && angles.len() <= 16 {
+        let [beside, stacked] =
+            [false, true].map(|stacked| lay_out(frame, title_height, angles, Some(stacked)));
+        let is_larger = stacked.radius > beside.radius + 6.0;
+        let candidates = if is_larger { [stacked, beside] } else { [beside, stacked] };
+        if let Some(geometry) =
+            candidates.into_iter().find(|it| !labels_overlap(&it.nodes, it.node_radius))
+        {
+            return geometry;
+        }
+    }
+    lay_out(frame, title_height, angles, None)
+}
+
+/// Whether any label overlaps another label or node.
+#[must_use]
+pub fn labels_overlap(nodes: &[NodePosition], radius: f64) -> bool {
+    let (width, height) = LABEL_SIZE;
+    let corner = |node: &NodePosition| {
+        let anchor_offset = match node.anchor {
+            "start" => 0.0,
+            "end" => width,
+            _ => width / 2.0,
+        };
+        Point::new(node.label.x - anchor_offset, node.label.y - 10.0)
+    };
+    let collides = |node: &NodePosition, other: &NodePosition| {
+        let (own_corner, other_corner) = (corner(node), corner(other));
+        let hits_label = (own_corner.x - other_corner.x).abs() < width
+            && (own_corner.y - other_corner.y).abs() < height;
+        let (x, y) = (other.center.x - own_corner.x, other.center.y - own_corner.y);
+        let hits_node =
+            (-radius..width + radius).contains(&x) && (-radius..height + radius).contains(&y);
+        hits_label || hits_node
+    };
+    let mut indexed = nodes.iter().enumerate();
+    indexed.any(|(index, node)| {
+        nodes
+            .iter()
+            .enumerate()
+            .any(|(other_index, other)| other_index != index && collides(node, other))
+    })
+}
+
+/// `stacked` puts labels above and below the nodes instead of beside them; `None` omits labels.
+fn lay_out(frame: Rect, title_height: f64, angles: &[f64], stacked: Option<bool>) -> RingGeometry {
+    let count = angles.len().max(1) as f64;
+    let (width, height) = (frame.width, (frame.height - title_height).max(80.0));
+    let side = width.min(height);
+    let show_labels = stacked.is_some();
+    let preferred_node_radius = (side * 0.052).clamp(9.0, 24.0);
+    let node_radius = preferred_node_radius.min(side * 0.36 * TAU / count * 0.38).max(5.0);
+    let margin_x = match stacked {
+        Some(true) => node_radius.max(44.0) + 2.0,
+        Some(false) => node_radius + 90.0,
+        None => node_radius + 8.0,
+    };
+    let margin_y = if show_labels { node_radius + 44.0 } else { node_radius + 8.0 };
+    let node_circle_radius = (height / 2.0 - margin_y).min(width / 2.0 - margin_x);
+    let band_width = (side * 0.036).clamp(7.0, 20.0);
+    let radius =
+        (node_circle_radius - node_radius - band_width * 0.5 - (side * 0.016).max(4.0)).max(16.0);
+    let node_circle_radius = node_circle_radius.max(radius + band_width);
+    let center = Point::new(frame.x + width / 2.0, frame.y + title_height + height / 2.0);
+    // Only stacked labels need space between neighbors.
+    let label_gap = if stacked == Some(true) { 44.0 } else { 8.0 };
+    let gap = (node_radius * 2.0 + label_gap) / node_circle_radius;
+    let extent = node_circle_radius + node_radius + if show_labels { 36.0 } else { 8.0 };
+    let top = (center.y - extent).max(frame.y + title_height);
+    let nodes = ring::spread_angles(angles, gap)
+        .into_iter()
+        .map(|angle| {
+            let node_center = center.polar(angle, node_circle_radius);
+            let (label, anchor) =
+                label_position(node_center, angle, node_radius, stacked == Some(true));
+            NodePosition { center: node_center, angle, label, anchor }
+        })
+        .collect();
+    let spacing = gap.min(TAU / count) * node_circle_radius;
+    RingGeometry { center, radius, band_width, node_radius, spacing, nodes, show_labels, top }
+}
+
+/// Labels go outside the ring: to the side, or above or below when stacked or near the poles.
+fn label_position(
+    node_center: Point,
+    angle: f64,
+    node_radius: f64,
+    stacked: bool,
+) -> (Point, &'static str) {
+    let (sin, cos) = (angle.sin(), angle.cos());
+    if stacked || sin.abs() < 0.3 {
+        let offset_y = if cos > 0.05 { -(node_radius + 24.0) } else { node_radius + 22.0 };
+        return (Point::new(node_center.x, node_center.y + offset_y), "middle");
+    }
+    let extent = node_radius + 15.0;
+    let anchor = if sin > 0.0 { "start" } else { "end" };
+    (Point::new(node_center.x + extent * sin.signum(), node_center.y - cos * 2.0 - 3.0), anchor)
+}
+
+/// Positions for clients and controllers: the center for one, a small circle for more.
+#[must_use]
+pub fn inner_positions(center: Point, radius: f64, count: usize) -> Vec<Point> {
+    match count {
+        0 => Vec::new(),
+        1 => vec![center],
+        _ => {
+            let node_circle_radius = (radius * 0.34).clamp(11.0, 90.0);
+            // Two nodes end up side by side, so that their names do not touch.
+            ring::even_angles(count)
+                .into_iter()
+                .map(|angle| center.polar(angle, node_circle_radius))
+                .collect()
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn assert_inside_frame(geometry: &RingGeometry, frame: Rect) {
+        for node in &geometry.nodes {
+            assert!(
+                node.center.x - geometry.node_radius >= frame.x
+                    && node.center.x + geometry.node_radius <= frame.x + frame.width
+            );
+            assert!(
+                node.center.y - geometry.node_radius >= frame.y
+                    && node.center.y + geometry.node_radius <= frame.y + frame.height
+            );
+        }
+    }
+
+    #[test]
+    fn nodes_stay_in_their_box_and_outside_the_ring() {
+        for (width, height) in [(900.0, 560.0), (360.0, 320.0), (280.0, 180.0), (1600.0, 1000.0)] {
+            for count in [1, 2, 4, 5, 12, 50] {
+                let frame = Rect { x: 10.0, y: 20.0, width, height };
+                let geometry = fit(frame, 28.0, &ring::even_angles(count));
+                assert_inside_frame(&geometry, frame);
+                for node in &geometry.nodes {
+                    assert!(geometry.center.distance(node.center) > geometry.radius);
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn labels_do_not_overlap() {
+        let mut labeled = 0;
+        for (width, height) in [(390.0, 460.0), (460.0, 700.0), (740.0, 560.0), (1600.0, 900.0)] {
+            for count in 1..=16 {
+                let geometry =
+                    fit(Rect { x: 0.0, y: 0.0, width, height }, 46.0, &ring::even_angles(count));
+                let overlaps =
+                    geometry.show_labels && labels_overlap(&geometry.nodes, geometry.node_radius);
+                assert!(!overlaps, "{count} nodes in {width} × {height}");
+                labeled += usize::from(geometry.show_labels);
+            }
+        }
+        // Guards against passing by omitting all labels.
+        assert!(labeled > 30, "only {labeled} of 64 layouts have labels");
+    }
+
+    #[test]
+    fn nodes_do_not_overlap() {
+        let geometry =
+            fit(Rect { x: 0.0, y: 0.0, width: 900.0, height: 600.0 }, 28.0, &ring::even_angles(50));
+        for (index, node) in geometry.nodes.iter().enumerate() {
+            for other in &geometry.nodes[index + 1..] {
+                assert!(node.center.distance(other.center) > geometry.node_radius * 1.9);
+            }
+        }
+    }
+
+    #[test]
+    fn labels_are_outside_the_ring() {
+        let geometry =
+            fit(Rect { x: 0.0, y: 0.0, width: 900.0, height: 600.0 }, 28.0, &ring::even_angles(4));
+        for node in &geometry.nodes {
+            assert!(
+                geometry.center.distance(node.label) > geometry.center.distance(node.center) - 4.0
+            );
+        }
+    }
+
+    #[test]
+    fn single_inner_node_is_centered() {
+        let center = Point::new(5.0, 5.0);
+        assert_eq!(inner_positions(center, 100.0, 1), [center]);
+        assert_eq!(inner_positions(center, 100.0, 3).len(), 3);
+    }
+}

@@ -1,0 +1,72 @@
+//! The result grid of a seed sweep.
+
+pub const MAX_CELLS: usize = 1_000;
+/// Failing seeds shown beyond the first `MAX_CELLS`.
+pub const MAX_EXTRA_FAILURES: usize = 200;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SeedStatus {
+    Passed,
+    Failed,
+    /// Some expectation was undecided.
+    Unknown,
+    /// Nothing failed, but some invariant was never exercised.
+    Untested,
+    Pending,
+}
+
+impl SeedStatus {
+    /// The CSS class and symbol of the seed's grid cell.
+    #[must_use]
+    pub fn class_and_symbol(self) -> (&'static str, &'static str) {
+        match self {
+            Self::Passed => ("good", ""),
+            Self::Failed => ("fault", "×"),
+            Self::Unknown => ("waiting", "?"),
+            Self::Untested => ("waiting", "–"),
+            Self::Pending => ("ahead", ""),
+        }
+    }
+}
+
+#[must_use]
+pub fn visible_indices(statuses: &[SeedStatus]) -> Vec<usize> {
+    let failing = |index: &usize| statuses[*index] == SeedStatus::Failed;
+    let extra_failures = (MAX_CELLS..statuses.len()).filter(failing).take(MAX_EXTRA_FAILURES);
+    (0..statuses.len().min(MAX_CELLS)).chain(extra_failures).collect()
+}
+
+/// Failure counts per expectation, in order of first occurrence.
+#[must_use]
+pub fn tally<'a>(failures: impl Iterator<Item = &'a String>) -> Vec<(String, usize)> {
+    let mut counts: Vec<(String, usize)> = Vec::new();
+    for expectation in failures {
+        match counts.iter_mut().find(|(known, _)| known == expectation) {
+            Some((_, count)) => *count += 1,
+            None => counts.push((expectation.clone(), 1)),
+        }
+    }
+    counts
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_failures_are_shown_past_the_limit() {
+        let mut statuses = vec![SeedStatus::Passed; 5_000];
+        assert_eq!(visible_indices(&statuses[..7]), [0, 1, 2, 3, 4, 5, 6]);
+        statuses[3_000] = SeedStatus::Failed;
+        let cells = visible_indices(&statuses);
+        assert_eq!((cells.len(), cells.last()), (MAX_CELLS + 1, Some(&3_000)));
+        statuses.fill(SeedStatus::Failed);
+        assert_eq!(visible_indices(&statuses).len(), MAX_CELLS + MAX_EXTRA_FAILURES);
+    }
+
+    #[test]
+    fn each_expectation_is_counted() {
+        let failures = ["a = 0", "b = 0", "a = 0"].map(String::from);
+        assert_eq!(tally(failures.iter()), [("a = 0".to_owned(), 2), ("b = 0".to_owned(), 1)]);
+    }
+}

@@ -1,0 +1,64 @@
+//! The non-modal shortcut panel, and keyboard navigation in lists.
+
+use leptos::prelude::*;
+use web_sys::KeyboardEvent;
+
+use super::icon::Icon;
+
+#[component]
+pub fn ShortcutHelp(
+    open: RwSignal<bool>,
+    /// Shortcuts and their descriptions.
+    shortcuts: Vec<(&'static str, &'static str)>,
+) -> impl IntoView {
+    view! {
+        <Show when=move || open.get()>
+            <aside class="keys" aria-label="Keyboard shortcuts" data-role="keys">
+                <div class="keys-head">
+                    <h2>"Keyboard shortcuts"</h2>
+                    <button
+                        type="button"
+                        class="button plain icon small"
+                        aria-label="Close keyboard shortcuts"
+                        on:click=move |_| open.set(false)
+                    >
+                        <Icon name="cross" />
+                    </button>
+                </div>
+                <dl>
+                    {shortcuts
+                        .iter()
+                        .map(|(key, description)| {
+                            view! {
+                                <div>
+                                    <dt>{key.split(' ').map(|key_name| view! { <kbd>{key_name}</kbd> " " }).collect_view()}</dt>
+                                    <dd>{*description}</dd>
+                                </div>
+                            }
+                        })
+                        .collect_view()}
+                </dl>
+            </aside>
+        </Show>
+    }
+}
+
+/// Maps a navigation key to an index below `count` and consumes the event. Page Up and Page Down
+/// move by a tenth of `count`.
+pub fn navigate(event: &KeyboardEvent, current: Option<usize>, count: usize) -> Option<usize> {
+    let (last, page) = (count.checked_sub(1)?, (count / 10).max(1));
+    let forward = |step: usize| current.map_or(0, |current| (current + step).min(last));
+    let back = |step: usize| current.map_or(last, |current| current.saturating_sub(step));
+    let next = match event.key().as_str() {
+        "ArrowRight" | "ArrowUp" => forward(1),
+        "ArrowLeft" | "ArrowDown" => back(1),
+        "PageUp" => forward(page),
+        "PageDown" => back(page),
+        "Home" => 0,
+        "End" => last,
+        _ => return None,
+    };
+    event.prevent_default();
+    event.stop_propagation();
+    Some(next)
+}

@@ -1,0 +1,100 @@
+//! Resizable panels whose widths persist in local storage.
+
+use leptos::ev;
+use leptos::html;
+use leptos::prelude::*;
+use leptos_use_event_listener::use_event_listener;
+use web_sys::{KeyboardEvent, PointerEvent};
+
+use super::preferences::use_stored;
+
+/// The width of a resizable panel.
+#[derive(Clone, Copy)]
+pub struct PanelWidth {
+    pub pixels: Memo<f64>,
+    /// Minimum and maximum width, in pixels.
+    limits: (f64, f64),
+    store: WriteSignal<String>,
+}
+
+impl PanelWidth {
+    /// A width stored under `name`. Until the user sets it, it is `default` in a window of at least 1440 pixels and
+    /// shrinks in proportion in a narrower one.
+    #[must_use]
+    pub fn stored(name: &str, default: f64, limits @ (min, max): (f64, f64)) -> Self {
+        let (stored, store) = use_stored(name);
+        let resized = Trigger::new();
+        let _ = use_event_listener(window(), ev::resize, move |_| resized.notify());
+        let pixels = Memo::new(move |_| {
+            if let Ok(width) = stored.read().parse::<i32>() {
+                return f64::from(width).clamp(min, max);
+            }
+            resized.track();
+            let window = window().inner_width().ok().and_then(|width| width.as_f64());
+            (default * window.unwrap_or(1440.0) / 1440.0).clamp(min, default)
+        });
+        Self { pixels, limits, store }
+    }
+}
+
+/// A splitter that resizes a panel by dragging or with the arrow keys.
+#[component]
+pub fn Splitter(
+    label: &'static str,
+    width: PanelWidth,
+    /// The panel is to the right of the splitter.
+    #[prop(optional)]
+    right: bool,
+) -> impl IntoView {
+    let PanelWidth { pixels: width, limits, store } = width;
+    // The pointer's x position and the panel's width when the drag began.
+    let drag_start = RwSignal::new(None::<(f64, f64)>);
+    let node = NodeRef::<html::Div>::new();
+    let sign = if right { -1.0 } else { 1.0 };
+    let resize = move |next: f64| {
+        store.set((next.clamp(limits.0, limits.1) as i32).to_string());
+    };
+    let on_pointer_down = move |event: PointerEvent| {
+        if let Some(element) = node.get_untracked() {
+            let _ = element.set_pointer_capture(event.pointer_id());
+        }
+        drag_start.set(Some((f64::from(event.client_x()), width.get_untracked())));
+    };
+    let drag = move |event: PointerEvent| {
+        if let Some((x, start_width)) = drag_start.get_untracked() {
+            resize(start_width + (f64::from(event.client_x()) - x) * sign);
+        }
+    };
+    let release = move |_: PointerEvent| {
+        drag_start.set(None);
+    };
+    let on_keydown = move |event: KeyboardEvent| {
+        let delta = match event.key().as_str() {
+            "ArrowLeft" => -16.0,
+            "ArrowRight" => 16.0,
+            _ => return,
+        };
+        event.prevent_default();
+        event.stop_propagation();
+        resize(width.get_untracked() + delta * sign);
+    };
+    view! {
+        <div
+            class="border"
+            class:held=move || drag_start.get().is_some()
+            node_ref=node
+            role="separator"
+            tabindex="0"
+            aria-orientation="vertical"
+            aria-label=label
+            aria-valuemin=(limits.0 as i64).to_string()
+            aria-valuemax=(limits.1 as i64).to_string()
+            aria-valuenow=move || (width.get() as i64).to_string()
+            on:pointerdown=on_pointer_down
+            on:pointermove=drag
+            on:pointerup=release
+            on:pointercancel=release
+            on:keydown=on_keydown
+        ></div>
+    }
+}
