@@ -146,8 +146,7 @@ impl Service for Sharded {
 
     fn client_config(&self, node_count: u32) -> shards::Config {
         use shards::router::{ClientConfig, RouterConfig};
-        let ClusterLayout { initial_config: initial_config, controllers, .. } =
-            self.layout(node_count).1;
+        let ClusterLayout { initial_config, controllers, .. } = self.layout(node_count).1;
         let router_config = RouterConfig {
             controllers,
             initial_config: initial_config,

@@ -1,5 +1,5 @@
 use shardlab::LABS;
-use shardlab::lab::{AdminCommand, Process, Registry, Setup};
+use shardlab::lab::{AdminCommand, Process, Registry, RequestHooks};
 use shardlab::labs::{ids, placement, raft, ring};
 use shardlab::scenario::{keywords, parse};
 use std::collections::BTreeSet;

@@ -9,6 +9,9 @@ use shardlab_base::text::reader::{ParseResult, Reader};
 use shardlab_base::{Duration, NodeId, Role};
 use shardlab_placement::Strategy;
 use shardlab_runtime::lab::ClusterView;
+use shardlab_runtime::lab::hooks::{
+    ClusterSyntax, CommandHooks, InspectionHooks, MetricHooks, RequestHooks,
+};
 use shardlab_runtime::lab::setup::{Builder, CommonConfig, NoMode, Setup};
 use shardlab_runtime::lab::{Capabilities, LabInfo};
 
@@ -52,33 +55,6 @@ impl Setup for Spec {
     type Mode = NoMode;
     type Command = Duration;
 
-    fn parse(_: &str, reader: &mut Reader<'_, '_>) -> ParseResult<(Self, CommonConfig)> {
-        // The strategy is unused: this lab stores no keys.
-        let mut common = CommonConfig::new(Strategy::Directory);
-        let mut spec = Self { hold_time: Duration::millis(100) };
-        while reader.peek().is_some() {
-            spec.parse_option(reader, &mut common.nodes)?;
-            if !reader.accept(",") {
-                break;
-            }
-        }
-        Ok((spec, common))
-    }
-
-    fn parse_command(_: &str, reader: &mut Reader<'_, '_>) -> ParseResult<(Vec<String>, Duration)> {
-        let nodes = reader.names("a node name")?;
-        Ok((nodes, reader.duration("a hold time")?))
-    }
-
-    fn command_request(
-        duration: &Duration,
-        _: &mut Self::Built,
-        _: ClusterView<'_, Process>,
-        _: NodeId,
-    ) -> Option<Request> {
-        Some(Request::Hold(*duration))
-    }
-
     fn build(&self, builder: &mut Builder<'_, Process>) -> ToyCluster {
         let count = builder.cluster().common.nodes;
         let duplicates_token = builder.bugs().any(|bug| bug == bugs::Bug::DoubleToken);
@@ -104,3 +80,40 @@ impl Setup for Spec {
         state.0
     }
 }
+
+impl ClusterSyntax for Spec {
+    fn parse(_: &str, reader: &mut Reader<'_, '_>) -> ParseResult<(Self, CommonConfig)> {
+        // The strategy is unused: this lab stores no keys.
+        let mut common = CommonConfig::new(Strategy::Directory);
+        let mut spec = Self { hold_time: Duration::millis(100) };
+        while reader.peek().is_some() {
+            spec.parse_option(reader, &mut common.nodes)?;
+            if !reader.accept(",") {
+                break;
+            }
+        }
+        Ok((spec, common))
+    }
+}
+
+impl CommandHooks for Spec {
+    fn parse_command(_: &str, reader: &mut Reader<'_, '_>) -> ParseResult<(Vec<String>, Duration)> {
+        let nodes = reader.names("a node name")?;
+        Ok((nodes, reader.duration("a hold time")?))
+    }
+
+    fn command_request(
+        duration: &Duration,
+        _: &mut Self::Built,
+        _: ClusterView<'_, Process>,
+        _: NodeId,
+    ) -> Option<Request> {
+        Some(Request::Hold(*duration))
+    }
+}
+
+impl RequestHooks for Spec {}
+
+impl InspectionHooks for Spec {}
+
+impl MetricHooks for Spec {}

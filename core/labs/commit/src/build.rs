@@ -23,6 +23,9 @@ use shardlab_base::text::{KeywordDoc, ReferenceSection};
 use shardlab_base::{NodeId, Role};
 use shardlab_placement::Strategy;
 use shardlab_runtime::lab::ClusterView;
+use shardlab_runtime::lab::hooks::{
+    ClusterSyntax, CommandHooks, InspectionHooks, MetricHooks, RequestHooks,
+};
 use shardlab_runtime::lab::setup::{Builder, CommonConfig, NoMode, ScenarioActivity, Setup};
 use shardlab_runtime::lab::{Capabilities, LabInfo};
 use shardlab_sim::Fault;
@@ -147,106 +150,6 @@ impl Setup for Spec {
     type Mode = NoMode;
     type Command = BankCommand;
 
-    fn parse(_: &str, reader: &mut Reader<'_, '_>) -> ParseResult<(Self, CommonConfig)> {
-        let (mut spec, mut common) = (Self::default(), CommonConfig::new(Strategy::Directory));
-        while reader.peek().is_some() {
-            spec.parse_option(reader, &mut common)?;
-            if !reader.accept(",") {
-                break;
-            }
-        }
-        if let Some(reason) = spec.option_conflict(&common) {
-            return reader.fail(String::from(reason));
-        }
-        common.nodes = spec.numbered_node_count();
-        Ok((spec, common))
-    }
-
-    fn parse_command(
-        keyword: &str,
-        reader: &mut Reader<'_, '_>,
-    ) -> ParseResult<(Vec<String>, BankCommand)> {
-        command::parse(keyword, reader)
-    }
-
-    fn command_request(
-        command: &BankCommand,
-        _: &mut Self::Built,
-        cluster: ClusterView<'_, Process>,
-        node: NodeId,
-    ) -> Option<Request> {
-        command.request(matches!(cluster.config(node)?, ProcessConfig::Clients(_)))
-    }
-
-    fn unsupported_command(&self, command: &BankCommand) -> Option<String> {
-        let highest_account = match command {
-            BankCommand::Pay(legs)
-                if self.protocol.has_shared_account()
-                    && !matches!(**legs, [from, _] if from.account == SHARED_ACCOUNT) =>
-            {
-                return Some(String::from(
-                    "`escrow` and `counters` only support payments from account 1 to one other \
-                     account",
-                ));
-            }
-            BankCommand::Pay(legs) => legs.iter().map(|leg| leg.account + 1).max()?,
-            BankCommand::Relocate { .. } if self.protocol != Protocol::TwoPhase => {
-                return Some(String::from(MIGRATION_UNSUPPORTED));
-            }
-            BankCommand::Relocate { shard_index: to, .. } if u32::from(*to) >= self.shards => {
-                return Some(format!("expected a shard from n1 to n{}", self.shards));
-            }
-            BankCommand::Relocate { account, .. } => account + 1,
-            BankCommand::Resolve { .. } | BankCommand::Audit => return None,
-        };
-        let account_count = pluralize(self.accounts as usize, "account");
-        (highest_account > self.accounts).then(|| {
-            format!("account {highest_account} does not exist; the bank has {account_count}")
-        })
-    }
-
-    fn record_fault(
-        metrics: &mut BankMetrics,
-        cluster: &ClusterView<'_, Process>,
-        node: NodeId,
-        fault: Fault,
-    ) {
-        // For a Raft group, the next leader's takeover event reports the locks instead.
-        if let (Fault::Crashed | Fault::Halted, Some(ProcessConfig::Node(_)), Some(disk)) =
-            (fault, cluster.config(node), cluster.durable(node))
-        {
-            let prepared: Vec<_> = disk.state.prepared.keys().copied().collect();
-            metrics.resync_locks(node, &prepared, cluster.now());
-        }
-    }
-
-    fn sync_metrics(
-        metrics: &mut BankMetrics,
-        monitor: &BankMonitor,
-        cluster: &ClusterView<'_, Process>,
-    ) {
-        metrics.reconcile_with_state(monitor.permanent_imbalance(), cluster);
-    }
-
-    fn chapters() -> Vec<ReferenceSection> {
-        let entries: Vec<KeywordDoc> = PROTOCOLS.iter().map(|(_, entry)| *entry).collect();
-        let mut options = keywords::OPTIONS.to_vec();
-        options.retain(|(option, _)| entries.iter().all(|(protocol, _)| protocol != option));
-        Vec::from([
-            ReferenceSection::new("Commit protocols", &entries, |(keyword, _)| {
-                format!("transfers a: 3 shards, 12 accounts, 4 clients, {keyword}")
-            }),
-            ReferenceSection::new("Transfer options", &options, |entry| {
-                format!("transfers {}", ReferenceSection::example(entry))
-            }),
-        ])
-    }
-
-    fn leader_term(process: &Process) -> Option<u32> {
-        let Process::Replica(member) = process else { return None };
-        member.leader.as_ref().map(|_| 1)
-    }
-
     fn build(&self, builder: &mut Builder<'_, Process>) -> EntryNode {
         let (timeout, attempt_timeout) = builder.cluster().common.timeout;
         let bugs = builder.bugs().collect::<Vec<Bug>>();
@@ -301,5 +204,115 @@ impl Setup for Spec {
 
     fn coordinator(entry_node: &EntryNode) -> NodeId {
         entry_node.0
+    }
+}
+
+impl ClusterSyntax for Spec {
+    fn parse(_: &str, reader: &mut Reader<'_, '_>) -> ParseResult<(Self, CommonConfig)> {
+        let (mut spec, mut common) = (Self::default(), CommonConfig::new(Strategy::Directory));
+        while reader.peek().is_some() {
+            spec.parse_option(reader, &mut common)?;
+            if !reader.accept(",") {
+                break;
+            }
+        }
+        if let Some(reason) = spec.option_conflict(&common) {
+            return reader.fail(String::from(reason));
+        }
+        common.nodes = spec.numbered_node_count();
+        Ok((spec, common))
+    }
+
+    fn chapters() -> Vec<ReferenceSection> {
+        let entries: Vec<KeywordDoc> = PROTOCOLS.iter().map(|(_, entry)| *entry).collect();
+        let mut options = keywords::OPTIONS.to_vec();
+        options.retain(|(option, _)| entries.iter().all(|(protocol, _)| protocol != option));
+        Vec::from([
+            ReferenceSection::new("Commit protocols", &entries, |(keyword, _)| {
+                format!("transfers a: 3 shards, 12 accounts, 4 clients, {keyword}")
+            }),
+            ReferenceSection::new("Transfer options", &options, |entry| {
+                format!("transfers {}", ReferenceSection::example(entry))
+            }),
+        ])
+    }
+}
+
+impl CommandHooks for Spec {
+    fn parse_command(
+        keyword: &str,
+        reader: &mut Reader<'_, '_>,
+    ) -> ParseResult<(Vec<String>, BankCommand)> {
+        command::parse(keyword, reader)
+    }
+
+    fn command_request(
+        command: &BankCommand,
+        _: &mut Self::Built,
+        cluster: ClusterView<'_, Process>,
+        node: NodeId,
+    ) -> Option<Request> {
+        command.request(matches!(cluster.config(node)?, ProcessConfig::Clients(_)))
+    }
+
+    fn unsupported_command(&self, command: &BankCommand) -> Option<String> {
+        let highest_account = match command {
+            BankCommand::Pay(legs)
+                if self.protocol.has_shared_account()
+                    && !matches!(**legs, [from, _] if from.account == SHARED_ACCOUNT) =>
+            {
+                return Some(String::from(
+                    "`escrow` and `counters` only support payments from account 1 to one other \
+                     account",
+                ));
+            }
+            BankCommand::Pay(legs) => legs.iter().map(|leg| leg.account + 1).max()?,
+            BankCommand::Relocate { .. } if self.protocol != Protocol::TwoPhase => {
+                return Some(String::from(MIGRATION_UNSUPPORTED));
+            }
+            BankCommand::Relocate { shard_index: to, .. } if u32::from(*to) >= self.shards => {
+                return Some(format!("expected a shard from n1 to n{}", self.shards));
+            }
+            BankCommand::Relocate { account, .. } => account + 1,
+            BankCommand::Resolve { .. } | BankCommand::Audit => return None,
+        };
+        let account_count = pluralize(self.accounts as usize, "account");
+        (highest_account > self.accounts).then(|| {
+            format!("account {highest_account} does not exist; the bank has {account_count}")
+        })
+    }
+}
+
+impl RequestHooks for Spec {}
+
+impl InspectionHooks for Spec {
+    fn leader_term(process: &Process) -> Option<u32> {
+        let Process::Replica(member) = process else { return None };
+        member.leader.as_ref().map(|_| 1)
+    }
+}
+
+impl MetricHooks for Spec {
+    fn record_fault(
+        metrics: &mut BankMetrics,
+        cluster: &ClusterView<'_, Process>,
+        node: NodeId,
+        fault: Fault,
+    ) {
+        // For a Raft group, the next leader's takeover event reports the locks instead.
+        if let (Fault::Crashed | Fault::Halted, Some(ProcessConfig::Node(_)), Some(disk)) =
+            (fault, cluster.config(node), cluster.durable(node))
+        {
+            let prepared: Vec<_> = disk.state.prepared.keys().copied().collect();
+            metrics.resync_locks(node, &prepared, cluster.now());
+        }
+    }
+
+    fn sync_metrics(
+        metrics: &mut BankMetrics,
+        monitor: &BankMonitor,
+        cluster: &ClusterView<'_, Process>,
+    ) {
+        metrics.reconcile_with_state(monitor.permanent_imbalance(), cluster);
     }
 }

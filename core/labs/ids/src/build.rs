@@ -9,6 +9,9 @@ use shardlab_base::text::reader::{ParseResult, Reader};
 use shardlab_base::text::{KeywordDoc, ReferenceSection};
 use shardlab_base::{NodeId, Role};
 use shardlab_placement::Strategy;
+use shardlab_runtime::lab::hooks::{
+    ClusterSyntax, CommandHooks, InspectionHooks, MetricHooks, RequestHooks,
+};
 use shardlab_runtime::lab::setup::{Builder, CommonConfig, NoCommand, NoMode, Setup};
 use shardlab_runtime::lab::{Capabilities, LabInfo};
 
@@ -44,6 +47,20 @@ impl Setup for Spec {
     type Mode = NoMode;
     type Command = NoCommand;
 
+    fn build(&self, builder: &mut Builder<'_, Process>) {
+        for worker_id in 1..=self.nodes {
+            let node = builder.register_node(&format!("n{worker_id}"), Role::IdGenerator);
+            builder.install(node, Rc::new(self.node_config(worker_id)));
+        }
+    }
+
+    /// Generators are independent and have no coordinator.
+    fn coordinator((): &()) -> NodeId {
+        NodeId::WORLD
+    }
+}
+
+impl ClusterSyntax for Spec {
     fn parse(_: &str, reader: &mut Reader<'_, '_>) -> ParseResult<(Self, CommonConfig)> {
         let spec = Self::parse(reader)?;
         // The strategy is unused: this lab places no keys.
@@ -77,16 +94,12 @@ impl Setup for Spec {
             |(scheme, _)| format!("ids      a: {scheme}, 3 nodes, 1000/s each, 10000 ids");
         Vec::from([ReferenceSection::new("ID schemes", &spec::schemes(), example)])
     }
-
-    fn build(&self, builder: &mut Builder<'_, Process>) {
-        for worker_id in 1..=self.nodes {
-            let node = builder.register_node(&format!("n{worker_id}"), Role::IdGenerator);
-            builder.install(node, Rc::new(self.node_config(worker_id)));
-        }
-    }
-
-    /// Generators are independent and have no coordinator.
-    fn coordinator((): &()) -> NodeId {
-        NodeId::WORLD
-    }
 }
+
+impl CommandHooks for Spec {}
+
+impl RequestHooks for Spec {}
+
+impl InspectionHooks for Spec {}
+
+impl MetricHooks for Spec {}

@@ -10,6 +10,9 @@ use shardlab_base::{NodeId, Role};
 use shardlab_placement::job::PlacementInput;
 use shardlab_placement::strategy::PlacementCost;
 use shardlab_placement::{HashedKey, Placement, PlacementMap};
+use shardlab_runtime::lab::hooks::{
+    ClusterSyntax, CommandHooks, InspectionHooks, MetricHooks, RequestHooks,
+};
 use shardlab_runtime::lab::setup::{
     Builder, CommonConfig, NoCommand, NoMode, Setup, TopologyChange,
 };
@@ -58,22 +61,6 @@ impl Setup for Spec {
     type Mode = NoMode;
     type Command = NoCommand;
 
-    fn parse(_: &str, reader: &mut Reader<'_, '_>) -> ParseResult<(Self, CommonConfig)> {
-        let Some(token) = reader.next_token() else {
-            return reader.fail(String::from(
-                "expected a placement strategy, found end of line; for \
-                 example, `place a: ring, 10 nodes`",
-            ));
-        };
-        let Some(strategy) = strategy::from_keyword(token.raw) else {
-            return reader.unknown("strategy", token, strategy::STRATEGIES);
-        };
-        reader.accept(",");
-        let (mut spec, mut common) = (Self::default(), CommonConfig::new(strategy));
-        strategy::parse_options(reader, &mut common, false, |reader, _| spec.parse_option(reader))?;
-        Ok((spec, common))
-    }
-
     fn build(&self, builder: &mut Builder<'_, Process>) -> AnalyzerCluster {
         // "survey" is the analyzer's node name in traces.
         let analyzer = builder.register_node("survey", Role::Analyzer);
@@ -110,7 +97,43 @@ impl Setup for Spec {
         };
         builder.prepare(built.analyzer, Request::ApplyChange(placement_change));
     }
+}
 
+impl ClusterSyntax for Spec {
+    fn parse(_: &str, reader: &mut Reader<'_, '_>) -> ParseResult<(Self, CommonConfig)> {
+        let Some(token) = reader.next_token() else {
+            return reader.fail(String::from(
+                "expected a placement strategy, found end of line; for \
+                 example, `place a: ring, 10 nodes`",
+            ));
+        };
+        let Some(strategy) = strategy::from_keyword(token.raw) else {
+            return reader.unknown("strategy", token, strategy::STRATEGIES);
+        };
+        reader.accept(",");
+        let (mut spec, mut common) = (Self::default(), CommonConfig::new(strategy));
+        strategy::parse_options(reader, &mut common, false, |reader, _| spec.parse_option(reader))?;
+        Ok((spec, common))
+    }
+}
+
+impl CommandHooks for Spec {}
+
+impl RequestHooks for Spec {
+    fn prepare(
+        analyzer: &mut Process,
+        Request::ApplyChange(placement_change): &Request,
+        budget: &mut u64,
+    ) -> bool {
+        analyzer.prepare(placement_change, budget)
+    }
+
+    fn prepare_progress(analyzer: &Process) -> Option<(usize, usize)> {
+        analyzer.pending_progress()
+    }
+}
+
+impl InspectionHooks for Spec {
     fn locate_key(
         cluster: ClusterView<'_, Process>,
         built: &AnalyzerCluster,
@@ -129,16 +152,6 @@ impl Setup for Spec {
         let owners = owners.map(|node| String::from(analyzer.name(node))).collect();
         Some(KeyLocation::from_placement(analyzer.placement(), key, owners))
     }
-
-    fn prepare(
-        analyzer: &mut Process,
-        Request::ApplyChange(placement_change): &Request,
-        budget: &mut u64,
-    ) -> bool {
-        analyzer.prepare(placement_change, budget)
-    }
-
-    fn prepare_progress(analyzer: &Process) -> Option<(usize, usize)> {
-        analyzer.pending_progress()
-    }
 }
+
+impl MetricHooks for Spec {}

@@ -17,6 +17,9 @@ use shardlab_placement::strategy::PlacementCost;
 use shardlab_placement::{Owners, Strategy, explain};
 use shardlab_quorum::{self as quorum, ConsistencyLevel};
 use shardlab_runtime::client::{Op, OpKind};
+use shardlab_runtime::lab::hooks::{
+    ClusterSyntax, CommandHooks, InspectionHooks, MetricHooks, RequestHooks,
+};
 use shardlab_runtime::lab::setup::{
     Builder, ClientOperation, CommonConfig, ScenarioActivity, Setup,
 };
@@ -83,6 +86,62 @@ impl Setup for Spec {
     type Mode = ConsistencyLevel;
     type Command = RepairCommand;
 
+    fn build(&self, builder: &mut Builder<'_, Process>) -> QuorumCluster {
+        let common = builder.cluster().common.clone();
+        let mut nodes = Vec::new();
+        for number in 1..=common.nodes {
+            let short_name = format!("n{number}");
+            let node = builder.register_node(&short_name, Role::Storage);
+            nodes.push((node, Rc::from(short_name.as_str()), node_location(&short_name, builder)));
+        }
+        let layout = Rc::new(Layout::new(&nodes, common.replicas as usize));
+        let bugs: Vec<_> = builder.bugs().collect();
+        let config = Rc::new(self.node_config(layout.clone(), &bugs));
+        for (node, ..) in nodes {
+            builder.install(node, Config::Node(config.clone()));
+        }
+        QuorumCluster { layout }
+    }
+
+    fn coordinator(state: &QuorumCluster) -> NodeId {
+        // There is no controller, so the first node represents the cluster.
+        state.layout.nodes().next().unwrap_or(NodeId::WORLD)
+    }
+
+    fn initial_replicas(state: &QuorumCluster, key: &Key) -> Owners {
+        let mut owners = Owners::NONE;
+        for replica in state.layout.preference_list(key).replicas {
+            owners.add(replica);
+        }
+        owners
+    }
+
+    fn preload(durable: &mut Durable, batch: &Rc<Batch>) {
+        for item in &batch.items {
+            durable.records.put(Record::preloaded(item.clone()));
+        }
+    }
+
+    fn client_config(
+        &self,
+        short_name: &str,
+        state: &QuorumCluster,
+        builder: &Builder<'_, Process>,
+    ) -> Option<Config> {
+        let router_config = QuorumRouterConfig {
+            layout: state.layout.clone(),
+            lww: self.lww,
+            sloppy: self.sloppy,
+            region: node_location(short_name, builder).region,
+            read_quorum: self.read_quorum(),
+            write_quorum: self.write_quorum(),
+        };
+        let config = ClientConfig::new(builder.cluster().common.timeout, router_config);
+        Some(Config::Client(Rc::new(config)))
+    }
+}
+
+impl ClusterSyntax for Spec {
     fn parse(_: &str, reader: &mut Reader<'_, '_>) -> ParseResult<(Self, CommonConfig)> {
         // Must match `Layout`, whose strategy is fixed.
         let (mut spec, mut common) = (Self::default(), CommonConfig::new(Strategy::ring(VNODES)));
@@ -91,22 +150,6 @@ impl Setup for Spec {
         spec.validate(reader, common.nodes)?;
         common.replicas = spec.replicas;
         Ok((spec, common))
-    }
-
-    fn parse_command(
-        _: &str,
-        reader: &mut Reader<'_, '_>,
-    ) -> ParseResult<(Vec<String>, RepairCommand)> {
-        Ok((reader.names("node names, such as `n1 n2`")?, RepairCommand))
-    }
-
-    fn command_request(
-        _: &RepairCommand,
-        _: &mut Self::Built,
-        cluster: ClusterView<'_, Process>,
-        node: NodeId,
-    ) -> Option<Request> {
-        matches!(cluster.config(node)?, Config::Node(_)).then_some(Request::Repair)
     }
 
     fn parse_mode(reader: &mut Reader<'_, '_>) -> ParseResult<ConsistencyLevel> {
@@ -141,97 +184,27 @@ impl Setup for Spec {
             ),
         ])
     }
+}
 
-    fn build(&self, builder: &mut Builder<'_, Process>) -> QuorumCluster {
-        let common = builder.cluster().common.clone();
-        let mut nodes = Vec::new();
-        for number in 1..=common.nodes {
-            let short_name = format!("n{number}");
-            let node = builder.register_node(&short_name, Role::Storage);
-            nodes.push((node, Rc::from(short_name.as_str()), node_location(&short_name, builder)));
-        }
-        let layout = Rc::new(Layout::new(&nodes, common.replicas as usize));
-        let bugs: Vec<_> = builder.bugs().collect();
-        let config = Rc::new(self.node_config(layout.clone(), &bugs));
-        for (node, ..) in nodes {
-            builder.install(node, Config::Node(config.clone()));
-        }
-        QuorumCluster { layout }
+impl CommandHooks for Spec {
+    fn parse_command(
+        _: &str,
+        reader: &mut Reader<'_, '_>,
+    ) -> ParseResult<(Vec<String>, RepairCommand)> {
+        Ok((reader.names("node names, such as `n1 n2`")?, RepairCommand))
     }
 
-    fn queued_count(process: &Process) -> u64 {
-        if let Process::Client(client) = process { client.queued_count() } else { 0 }
-    }
-
-    fn coordinator(state: &QuorumCluster) -> NodeId {
-        // There is no controller, so the first node represents the cluster.
-        state.layout.nodes().next().unwrap_or(NodeId::WORLD)
-    }
-
-    fn initial_replicas(state: &QuorumCluster, key: &Key) -> Owners {
-        let mut owners = Owners::NONE;
-        for replica in state.layout.preference_list(key).replicas {
-            owners.add(replica);
-        }
-        owners
-    }
-
-    fn locate_key(
+    fn command_request(
+        _: &RepairCommand,
+        _: &mut Self::Built,
         cluster: ClusterView<'_, Process>,
-        state: &QuorumCluster,
-        key: &str,
-    ) -> Option<KeyLocation> {
-        let key = Key::new(key);
-        let replicas = state.layout.preference_list(&key).replicas;
-        let owners = replicas.into_iter().map(|node| cluster.node_table().name(node)).collect();
-        let steps = explain::ring_steps(key.position(), state.layout.points());
-        Some(KeyLocation { position: key.position(), steps, owners })
+        node: NodeId,
+    ) -> Option<Request> {
+        matches!(cluster.config(node)?, Config::Node(_)).then_some(Request::Repair)
     }
+}
 
-    fn badges(process: &Process) -> Vec<String> {
-        inspect::badges(process)
-    }
-
-    fn placement_view(_: ClusterView<'_, Process>, state: &QuorumCluster) -> Option<PlacementView> {
-        let mut members = BTreeMap::new();
-        for (node, share) in state.layout.shares().iter() {
-            let status = MemberStatus::Serving;
-            members.insert(
-                *node,
-                MemberView { status, may_leave: false, weight: NODE_WEIGHT, share: *share },
-            );
-        }
-        Some(PlacementView {
-            points: state.layout.points().to_vec(),
-            members,
-            ..PlacementView::default()
-        })
-    }
-
-    fn preload(durable: &mut Durable, batch: &Rc<Batch>) {
-        for item in &batch.items {
-            durable.records.put(Record::preloaded(item.clone()));
-        }
-    }
-
-    fn client_config(
-        &self,
-        short_name: &str,
-        state: &QuorumCluster,
-        builder: &Builder<'_, Process>,
-    ) -> Option<Config> {
-        let router_config = QuorumRouterConfig {
-            layout: state.layout.clone(),
-            lww: self.lww,
-            sloppy: self.sloppy,
-            region: node_location(short_name, builder).region,
-            read_quorum: self.read_quorum(),
-            write_quorum: self.write_quorum(),
-        };
-        let config = ClientConfig::new(builder.cluster().common.timeout, router_config);
-        Some(Config::Client(Rc::new(config)))
-    }
-
+impl RequestHooks for Spec {
     fn admin_request(command: &AdminCommand) -> Option<Request> {
         Some(match command {
             AdminCommand::SetWorkload(workload) => Request::SetWorkload(workload.clone()),
@@ -266,6 +239,46 @@ impl Setup for Spec {
         Some(request)
     }
 }
+
+impl InspectionHooks for Spec {
+    fn queued_count(process: &Process) -> u64 {
+        if let Process::Client(client) = process { client.queued_count() } else { 0 }
+    }
+
+    fn locate_key(
+        cluster: ClusterView<'_, Process>,
+        state: &QuorumCluster,
+        key: &str,
+    ) -> Option<KeyLocation> {
+        let key = Key::new(key);
+        let replicas = state.layout.preference_list(&key).replicas;
+        let owners = replicas.into_iter().map(|node| cluster.node_table().name(node)).collect();
+        let steps = explain::ring_steps(key.position(), state.layout.points());
+        Some(KeyLocation { position: key.position(), steps, owners })
+    }
+
+    fn badges(process: &Process) -> Vec<String> {
+        inspect::badges(process)
+    }
+
+    fn placement_view(_: ClusterView<'_, Process>, state: &QuorumCluster) -> Option<PlacementView> {
+        let mut members = BTreeMap::new();
+        for (node, share) in state.layout.shares().iter() {
+            let status = MemberStatus::Serving;
+            members.insert(
+                *node,
+                MemberView { status, may_leave: false, weight: NODE_WEIGHT, share: *share },
+            );
+        }
+        Some(PlacementView {
+            points: state.layout.points().to_vec(),
+            members,
+            ..PlacementView::default()
+        })
+    }
+}
+
+impl MetricHooks for Spec {}
 
 fn node_location(short_name: &str, builder: &Builder<'_, Process>) -> quorum::NodeLocation {
     let location = builder.location(short_name, &builder.full_name(short_name));

@@ -20,6 +20,9 @@ use shardlab_placement::Strategy;
 use shardlab_raft::config::RaftConfigError;
 use shardlab_raft::{self as raft, Membership};
 use shardlab_runtime::lab::ScenarioActivity;
+use shardlab_runtime::lab::hooks::{
+    ClusterSyntax, CommandHooks, InspectionHooks, MetricHooks, RequestHooks,
+};
 use shardlab_runtime::lab::setup::{
     Builder, ClientOperation, CommonConfig, JoiningNode, Setup, TopologyChange,
 };
@@ -102,76 +105,6 @@ impl Setup for Spec {
     type Mode = ReadMode;
     type Command = admin::RaftCommand;
 
-    fn parse(_: &str, reader: &mut Reader<'_, '_>) -> ParseResult<(Self, CommonConfig)> {
-        // Every replica holds every key, so the placement strategy is only a placeholder.
-        let (mut spec, mut common) = (Self::default(), CommonConfig::new(Strategy::ring(128)));
-        common
-            .parse_options(reader, |reader, common| spec.parse_option(reader, &mut common.nodes))?;
-        spec.validate(reader)?;
-        common.replicas = common.nodes;
-        Ok((spec, common))
-    }
-
-    fn parse_mode(reader: &mut Reader<'_, '_>) -> ParseResult<ReadMode> {
-        parse_read_mode(reader)
-    }
-
-    fn parse_command(
-        keyword: &str,
-        reader: &mut Reader<'_, '_>,
-    ) -> ParseResult<(Vec<String>, admin::RaftCommand)> {
-        admin::parse(keyword, reader)
-    }
-
-    fn command_request(
-        command: &admin::RaftCommand,
-        _: &mut Self::Built,
-        cluster: ClusterView<'_, Process>,
-        node: NodeId,
-    ) -> Option<Request> {
-        admin::command_request(command, cluster, node)
-    }
-
-    fn referenced_nodes(command: &admin::RaftCommand) -> (Vec<&str>, bool) {
-        admin::referenced_nodes(command)
-    }
-
-    fn restores_initial_state(
-        command: &admin::RaftCommand,
-        common: &CommonConfig,
-        expand_name: &dyn Fn(&str) -> Vec<String>,
-    ) -> Option<bool> {
-        admin::restores_initial_members(command, common, expand_name)
-    }
-
-    fn clock_drift_warning(
-        &self,
-        drift_range: (i32, i32),
-        modes: &mut dyn Iterator<Item = ReadMode>,
-    ) -> Option<String> {
-        let uses_leases = modes.chain([self.read_mode]).any(|mode| mode == ReadMode::Lease);
-        self.lease_drift_warning(drift_range).filter(|_| uses_leases)
-    }
-
-    fn chapters() -> Vec<ReferenceSection> {
-        let read_example = |(keyword, _)| {
-            let bound = if keyword == "within" { " 500ms" } else { "" };
-            format!("at 1s    c1: get x by {keyword}{bound}")
-        };
-        let option_example = |(keyword, description): KeywordDoc| {
-            let example = description.rsplit(": ").next().unwrap_or_default();
-            let example = example.split(',').next().unwrap_or_default();
-            match keyword {
-                "nodes" => format!("raft     {example}"),
-                _ => format!("raft     5 nodes, {example}"),
-            }
-        };
-        Vec::from([
-            ReferenceSection::new("Read modes", READ_MODES, read_example),
-            ReferenceSection::new("Raft cluster options", keywords::OPTIONS, option_example),
-        ])
-    }
-
     fn build(&self, builder: &mut Builder<'_, Process>) -> RaftCluster {
         let voters = builder.cluster().common.nodes;
         let nodes: Vec<NodeId> = (1..=voters + self.learners)
@@ -187,10 +120,6 @@ impl Setup for Spec {
             builder.install(node, Config::Replica(config.clone()));
         }
         state
-    }
-
-    fn queued_count(process: &Process) -> u64 {
-        if let Process::Client(client) = process { client.queued_count() } else { 0 }
     }
 
     fn coordinator(state: &RaftCluster) -> NodeId {
@@ -232,7 +161,83 @@ impl Setup for Spec {
         let config = ClientConfig::new(builder.cluster().common.timeout, router_config);
         Some(Config::Client(Rc::new(config)))
     }
+}
 
+impl ClusterSyntax for Spec {
+    fn parse(_: &str, reader: &mut Reader<'_, '_>) -> ParseResult<(Self, CommonConfig)> {
+        // Every replica holds every key, so the placement strategy is only a placeholder.
+        let (mut spec, mut common) = (Self::default(), CommonConfig::new(Strategy::ring(128)));
+        common
+            .parse_options(reader, |reader, common| spec.parse_option(reader, &mut common.nodes))?;
+        spec.validate(reader)?;
+        common.replicas = common.nodes;
+        Ok((spec, common))
+    }
+
+    fn parse_mode(reader: &mut Reader<'_, '_>) -> ParseResult<ReadMode> {
+        parse_read_mode(reader)
+    }
+
+    fn clock_drift_warning(
+        &self,
+        drift_range: (i32, i32),
+        modes: &mut dyn Iterator<Item = ReadMode>,
+    ) -> Option<String> {
+        let uses_leases = modes.chain([self.read_mode]).any(|mode| mode == ReadMode::Lease);
+        self.lease_drift_warning(drift_range).filter(|_| uses_leases)
+    }
+
+    fn chapters() -> Vec<ReferenceSection> {
+        let read_example = |(keyword, _)| {
+            let bound = if keyword == "within" { " 500ms" } else { "" };
+            format!("at 1s    c1: get x by {keyword}{bound}")
+        };
+        let option_example = |(keyword, description): KeywordDoc| {
+            let example = description.rsplit(": ").next().unwrap_or_default();
+            let example = example.split(',').next().unwrap_or_default();
+            match keyword {
+                "nodes" => format!("raft     {example}"),
+                _ => format!("raft     5 nodes, {example}"),
+            }
+        };
+        Vec::from([
+            ReferenceSection::new("Read modes", READ_MODES, read_example),
+            ReferenceSection::new("Raft cluster options", keywords::OPTIONS, option_example),
+        ])
+    }
+}
+
+impl CommandHooks for Spec {
+    fn parse_command(
+        keyword: &str,
+        reader: &mut Reader<'_, '_>,
+    ) -> ParseResult<(Vec<String>, admin::RaftCommand)> {
+        admin::parse(keyword, reader)
+    }
+
+    fn command_request(
+        command: &admin::RaftCommand,
+        _: &mut Self::Built,
+        cluster: ClusterView<'_, Process>,
+        node: NodeId,
+    ) -> Option<Request> {
+        admin::command_request(command, cluster, node)
+    }
+
+    fn referenced_nodes(command: &admin::RaftCommand) -> (Vec<&str>, bool) {
+        admin::referenced_nodes(command)
+    }
+
+    fn restores_initial_state(
+        command: &admin::RaftCommand,
+        common: &CommonConfig,
+        expand_name: &dyn Fn(&str) -> Vec<String>,
+    ) -> Option<bool> {
+        admin::restores_initial_members(command, common, expand_name)
+    }
+}
+
+impl RequestHooks for Spec {
     fn admin_request(command: &AdminCommand) -> Option<Request> {
         Some(match command {
             AdminCommand::Leave => Request::Leave,
@@ -254,6 +259,16 @@ impl Setup for Spec {
         Some(request)
     }
 
+    fn mutate_message(message: &Message, mutation: &MessageMutation) -> Option<Message> {
+        mutation::mutate(message, mutation)
+    }
+}
+
+impl InspectionHooks for Spec {
+    fn queued_count(process: &Process) -> u64 {
+        if let Process::Client(client) = process { client.queued_count() } else { 0 }
+    }
+
     fn leader_term(process: &Process) -> Option<u32> {
         let Process::Replica(replica) = process else { return None };
         let node = replica.raft();
@@ -271,11 +286,9 @@ impl Setup for Spec {
     fn explain_event(history: TraceView<'_>, seq: u32) -> Vec<ExplanationStep> {
         stale_read::explain(history, seq)
     }
-
-    fn mutate_message(message: &Message, mutation: &MessageMutation) -> Option<Message> {
-        mutation::mutate(message, mutation)
-    }
 }
+
+impl MetricHooks for Spec {}
 
 fn replica_config(
     spec: &Spec,

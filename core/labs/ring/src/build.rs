@@ -17,6 +17,9 @@ use shardlab_base::{NodeId, Role};
 use shardlab_placement::Owners;
 use shardlab_placement::strategy::PlacementCost;
 use shardlab_runtime::client::{Op, OpKind};
+use shardlab_runtime::lab::hooks::{
+    ClusterSyntax, CommandHooks, InspectionHooks, MetricHooks, RequestHooks,
+};
 use shardlab_runtime::lab::setup::{
     Builder, ClientOperation, CommonConfig, JoiningNode, NoCommand, NoMode, ScenarioActivity,
     Setup, TopologyChange,
@@ -89,28 +92,6 @@ impl Setup for Spec {
     type Mode = NoMode;
     type Command = NoCommand;
 
-    /// Also accepts unsupported strategies, so that parsing can reject them with a reason.
-    fn declares_cluster(keyword: &str) -> bool {
-        strategy::from_keyword(keyword).is_some()
-    }
-
-    fn parse(keyword: &str, reader: &mut Reader<'_, '_>) -> ParseResult<(Self, CommonConfig)> {
-        let Some(strategy) = strategy::from_keyword(keyword) else {
-            return reader.fail(format!("unknown cluster type `{keyword}`"));
-        };
-        if strategy.is_load_dependent() {
-            return reader.fail(String::from(
-                "`bounded` needs the load of every node, so it is only available as a placement \
-                 analysis; use `place a: bounded, 10 nodes`",
-            ));
-        }
-        let (mut spec, mut common) = (Self::default(), CommonConfig::new(strategy));
-        strategy::parse_options(reader, &mut common, true, |reader, common| {
-            Ok(spec.parse_option(reader)? || common.parse_timeout(reader)?)
-        })?;
-        Ok((spec, common))
-    }
-
     fn build(&self, builder: &mut Builder<'_, Process>) -> RingCluster {
         let common = builder.cluster().common.clone();
         let strategy = Rc::new(common.strategy);
@@ -148,10 +129,6 @@ impl Setup for Spec {
             builder.preload(node, |durable| durable.disk.provision());
         }
         state
-    }
-
-    fn queued_count(process: &Process) -> u64 {
-        if let Process::Client(client) = process { client.queued_count() } else { 0 }
     }
 
     fn coordinator(state: &RingCluster) -> NodeId {
@@ -214,6 +191,62 @@ impl Setup for Spec {
         let config = ClientConfig::new(builder.cluster().common.timeout, router_config);
         Some(Config::Client(Rc::new(config)))
     }
+}
+
+impl ClusterSyntax for Spec {
+    /// Also accepts unsupported strategies, so that parsing can reject them with a reason.
+    fn declares_cluster(keyword: &str) -> bool {
+        strategy::from_keyword(keyword).is_some()
+    }
+
+    fn parse(keyword: &str, reader: &mut Reader<'_, '_>) -> ParseResult<(Self, CommonConfig)> {
+        let Some(strategy) = strategy::from_keyword(keyword) else {
+            return reader.fail(format!("unknown cluster type `{keyword}`"));
+        };
+        if strategy.is_load_dependent() {
+            return reader.fail(String::from(
+                "`bounded` needs the load of every node, so it is only available as a placement \
+                 analysis; use `place a: bounded, 10 nodes`",
+            ));
+        }
+        let (mut spec, mut common) = (Self::default(), CommonConfig::new(strategy));
+        strategy::parse_options(reader, &mut common, true, |reader, common| {
+            Ok(spec.parse_option(reader)? || common.parse_timeout(reader)?)
+        })?;
+        Ok((spec, common))
+    }
+}
+
+impl CommandHooks for Spec {}
+
+impl RequestHooks for Spec {
+    fn admin_request(command: &AdminCommand) -> Option<Request> {
+        Some(match command {
+            AdminCommand::Leave => Request::Leave,
+            AdminCommand::Weight(weight) => Request::Weight(*weight),
+            AdminCommand::SetWorkload(workload) => Request::SetWorkload(workload.clone()),
+        })
+    }
+
+    fn client_request(operation: &ClientOperation) -> Option<Request> {
+        let request = match operation {
+            ClientOperation::Get(key) => Request::Get(key.clone()),
+            ClientOperation::Put(key, value) => Request::Put(key.clone(), value.clone()),
+            ClientOperation::Batch(ops, mode) => match (&**ops, mode) {
+                ([Op { kind: OpKind::Scan(count), key, .. }], None) => {
+                    Request::Scan { from: key.clone(), count: *count }
+                }
+                _ => return None,
+            },
+        };
+        Some(request)
+    }
+}
+
+impl InspectionHooks for Spec {
+    fn queued_count(process: &Process) -> u64 {
+        if let Process::Client(client) = process { client.queued_count() } else { 0 }
+    }
 
     fn placement_view(
         cluster: ClusterView<'_, Process>,
@@ -241,29 +274,9 @@ impl Setup for Spec {
     ) -> Option<String> {
         inspect::pending_reason(cluster, state, goal)
     }
-
-    fn admin_request(command: &AdminCommand) -> Option<Request> {
-        Some(match command {
-            AdminCommand::Leave => Request::Leave,
-            AdminCommand::Weight(weight) => Request::Weight(*weight),
-            AdminCommand::SetWorkload(workload) => Request::SetWorkload(workload.clone()),
-        })
-    }
-
-    fn client_request(operation: &ClientOperation) -> Option<Request> {
-        let request = match operation {
-            ClientOperation::Get(key) => Request::Get(key.clone()),
-            ClientOperation::Put(key, value) => Request::Put(key.clone(), value.clone()),
-            ClientOperation::Batch(ops, mode) => match (&**ops, mode) {
-                ([Op { kind: OpKind::Scan(count), key, .. }], None) => {
-                    Request::Scan { from: key.clone(), count: *count }
-                }
-                _ => return None,
-            },
-        };
-        Some(request)
-    }
 }
+
+impl MetricHooks for Spec {}
 
 /// Starts a new or stopped node, which then asks to join. A retired or leaving node needs an
 /// explicit task, because the controller does not readmit it automatically.

@@ -32,6 +32,9 @@ use shardlab_placement::rebalance::rebalance;
 use shardlab_raft::Membership;
 use shardlab_raft::host::{self, GroupId};
 use shardlab_runtime::client::Op;
+use shardlab_runtime::lab::hooks::{
+    ClusterSyntax, CommandHooks, InspectionHooks, MetricHooks, RequestHooks,
+};
 use shardlab_runtime::lab::setup::{
     Builder, ClientOperation, CommonConfig, JoiningNode, ScenarioActivity, Setup, TopologyChange,
 };
@@ -124,40 +127,6 @@ impl Setup for Spec {
     type Mode = Duration;
     type Command = ShardAdminCommand;
 
-    fn parse(_: &str, reader: &mut Reader<'_, '_>) -> ParseResult<(Self, CommonConfig)> {
-        let (mut spec, mut common) = (Self::default(), CommonConfig::new(Strategy::Directory));
-        common.parse_options(reader, |reader, _| spec.parse_option(reader))?;
-        spec.validate(reader)?;
-        // The ledger treats each group as one holder, so every shard has one copy.
-        (common.nodes, common.replicas) = (spec.machines + spec.controllers, 1);
-        Ok((spec, common))
-    }
-
-    fn parse_mode(reader: &mut Reader<'_, '_>) -> ParseResult<Duration> {
-        super::spec::parse_snapshot(reader)
-    }
-
-    fn chapters() -> Vec<ReferenceSection> {
-        Vec::from([ReferenceSection::new("Sharded store", keywords::OPTIONS, |entry| {
-            let prerequisites = match entry.0 {
-                "split-size" | "split-load" | "versions" => "3 regions, ",
-                "reads" => "3 regions, versions 5s, ",
-                _ => "",
-            };
-            format!("shards   {prerequisites}{}", ReferenceSection::example(entry))
-        })])
-    }
-
-    fn leader_term(process: &Process) -> Option<u32> {
-        let Process::Server(server) = process else { return None };
-        Some(server.groups_led()).filter(|count| *count > 0)
-    }
-
-    fn group_leader_term(process: &Process, name: &str) -> Option<u32> {
-        let Process::Server(server) = process else { return None };
-        Some(server.local_leader(parse_group_or_controller(name)?)?.node().term().0)
-    }
-
     fn build(&self, builder: &mut Builder<'_, Process>) -> ClusterLayout {
         let machines: Vec<NodeId> = (1..=self.machines)
             .map(|number| builder.register_node(&format!("n{number}"), Role::Storage))
@@ -172,10 +141,6 @@ impl Setup for Spec {
             builder.install(*node, Config::Server(Rc::new(config)));
         }
         layout
-    }
-
-    fn queued_count(process: &Process) -> u64 {
-        if let Process::Client(client) = process { client.queued_count() } else { 0 }
     }
 
     fn coordinator(layout: &ClusterLayout) -> NodeId {
@@ -253,58 +218,39 @@ impl Setup for Spec {
         let config = ClientConfig::new(builder.cluster().common.timeout, router_config);
         Some(Config::Client(Rc::new(config)))
     }
+}
 
-    fn locate_key(
-        cluster: ClusterView<'_, Process>,
-        layout: &ClusterLayout,
-        key: &str,
-    ) -> Option<KeyLocation> {
-        let key = Key::new(key);
-        let latest_on = |node: NodeId| match cluster.machine(node)? {
-            Process::Server(server) => {
-                let mut replicas = server.replicas().filter(|(group, _)| *group == CONTROLLER);
-                let state: &ReplicaState = replicas.next()?.1.state();
-                state.controller.latest_config().cloned()
-            }
-            Process::Client(_) => None,
-        };
-        let configs = layout.controllers.iter().filter_map(|node| latest_on(*node));
-        let latest =
-            configs.max_by_key(|it| it.epoch).unwrap_or_else(|| layout.initial_config.clone());
-        let shard = latest.shard(&key);
-        let group = latest.owner(shard);
-        let machines = group.and_then(|group| latest.group(group));
-        let machines = machines.map(|group| group.machines.clone()).unwrap_or_default();
-        let name = |group: GroupId| format!("g{}", group.0);
-        let steps = Vec::from([
-            ("shard", format!("s{}", shard.0)),
-            ("configuration", format!("{}", latest.epoch)),
-            ("group", group.map_or_else(|| String::from("none"), name)),
-        ]);
-        let owners = machines.iter().map(|node| cluster.node_table().name(*node)).collect();
-        Some(KeyLocation { position: u64::from(shard.0), steps, owners })
+impl ClusterSyntax for Spec {
+    fn parse(_: &str, reader: &mut Reader<'_, '_>) -> ParseResult<(Self, CommonConfig)> {
+        let (mut spec, mut common) = (Self::default(), CommonConfig::new(Strategy::Directory));
+        common.parse_options(reader, |reader, _| spec.parse_option(reader))?;
+        spec.validate(reader)?;
+        // The ledger treats each group as one holder, so every shard has one copy.
+        (common.nodes, common.replicas) = (spec.machines + spec.controllers, 1);
+        Ok((spec, common))
     }
 
-    fn record_fault(
-        metrics: &mut ShardMetrics,
-        cluster: &ClusterView<'_, Process>,
-        node: NodeId,
-        fault: Fault,
-    ) {
-        metrics.on_fault(node, fault, cluster.now());
-        metrics.update_partitions(cluster);
+    fn parse_mode(reader: &mut Reader<'_, '_>) -> ParseResult<Duration> {
+        super::spec::parse_snapshot(reader)
     }
 
-    fn sync_metrics(
-        metrics: &mut ShardMetrics,
-        _: &super::invariants::ShardCheckers,
-        cluster: &ClusterView<'_, Process>,
-    ) {
-        if core::mem::take(&mut metrics.has_new_leader) {
-            metrics.update_partitions(cluster);
-        }
+    fn chapters() -> Vec<ReferenceSection> {
+        Vec::from([ReferenceSection::new("Sharded store", keywords::OPTIONS, |entry| {
+            let prerequisites = match entry.0 {
+                "split-size" | "split-load" | "versions" => "3 regions, ",
+                "reads" => "3 regions, versions 5s, ",
+                _ => "",
+            };
+            format!("shards   {prerequisites}{}", ReferenceSection::example(entry))
+        })])
     }
 
+    fn unsupported_mode(&self, _: Duration) -> Option<String> {
+        self.version_retention.is_none().then(|| String::from(super::spec::MVCC_REQUIRED))
+    }
+}
+
+impl CommandHooks for Spec {
     fn parse_command(
         keyword: &str,
         reader: &mut Reader<'_, '_>,
@@ -351,19 +297,6 @@ impl Setup for Spec {
             .then(|| String::from("draining a node requires `balance group-per-shard`"))
     }
 
-    fn unsupported_mode(&self, _: Duration) -> Option<String> {
-        self.version_retention.is_none().then(|| String::from(super::spec::MVCC_REQUIRED))
-    }
-
-    fn record_processing(
-        metrics: &mut ShardMetrics,
-        message: &Message,
-        elapsed: Duration,
-        at: Time,
-    ) {
-        metrics.record_cpu(message, elapsed, at);
-    }
-
     fn restores_initial_state(
         command: &ShardAdminCommand,
         _: &CommonConfig,
@@ -371,7 +304,9 @@ impl Setup for Spec {
     ) -> Option<bool> {
         command.restores_default()
     }
+}
 
+impl RequestHooks for Spec {
     fn admin_request(command: &AdminCommand) -> Option<Request> {
         match command {
             AdminCommand::SetWorkload(workload) => Some(Request::SetWorkload(workload.clone())),
@@ -400,6 +335,84 @@ impl Setup for Spec {
             },
         };
         Some(Request::Execute(op))
+    }
+}
+
+impl InspectionHooks for Spec {
+    fn leader_term(process: &Process) -> Option<u32> {
+        let Process::Server(server) = process else { return None };
+        Some(server.groups_led()).filter(|count| *count > 0)
+    }
+
+    fn group_leader_term(process: &Process, name: &str) -> Option<u32> {
+        let Process::Server(server) = process else { return None };
+        Some(server.local_leader(parse_group_or_controller(name)?)?.node().term().0)
+    }
+
+    fn queued_count(process: &Process) -> u64 {
+        if let Process::Client(client) = process { client.queued_count() } else { 0 }
+    }
+
+    fn locate_key(
+        cluster: ClusterView<'_, Process>,
+        layout: &ClusterLayout,
+        key: &str,
+    ) -> Option<KeyLocation> {
+        let key = Key::new(key);
+        let latest_on = |node: NodeId| match cluster.machine(node)? {
+            Process::Server(server) => {
+                let mut replicas = server.replicas().filter(|(group, _)| *group == CONTROLLER);
+                let state: &ReplicaState = replicas.next()?.1.state();
+                state.controller.latest_config().cloned()
+            }
+            Process::Client(_) => None,
+        };
+        let configs = layout.controllers.iter().filter_map(|node| latest_on(*node));
+        let latest =
+            configs.max_by_key(|it| it.epoch).unwrap_or_else(|| layout.initial_config.clone());
+        let shard = latest.shard(&key);
+        let group = latest.owner(shard);
+        let machines = group.and_then(|group| latest.group(group));
+        let machines = machines.map(|group| group.machines.clone()).unwrap_or_default();
+        let name = |group: GroupId| format!("g{}", group.0);
+        let steps = Vec::from([
+            ("shard", format!("s{}", shard.0)),
+            ("configuration", format!("{}", latest.epoch)),
+            ("group", group.map_or_else(|| String::from("none"), name)),
+        ]);
+        let owners = machines.iter().map(|node| cluster.node_table().name(*node)).collect();
+        Some(KeyLocation { position: u64::from(shard.0), steps, owners })
+    }
+}
+
+impl MetricHooks for Spec {
+    fn record_fault(
+        metrics: &mut ShardMetrics,
+        cluster: &ClusterView<'_, Process>,
+        node: NodeId,
+        fault: Fault,
+    ) {
+        metrics.on_fault(node, fault, cluster.now());
+        metrics.update_partitions(cluster);
+    }
+
+    fn sync_metrics(
+        metrics: &mut ShardMetrics,
+        _: &super::invariants::ShardCheckers,
+        cluster: &ClusterView<'_, Process>,
+    ) {
+        if core::mem::take(&mut metrics.has_new_leader) {
+            metrics.update_partitions(cluster);
+        }
+    }
+
+    fn record_processing(
+        metrics: &mut ShardMetrics,
+        message: &Message,
+        elapsed: Duration,
+        at: Time,
+    ) {
+        metrics.record_cpu(message, elapsed, at);
     }
 }
 

@@ -14,6 +14,9 @@ use shardlab_base::{Duration, NodeId, Role};
 use shardlab_placement::Strategy;
 use shardlab_runtime::lab::ClusterView;
 use shardlab_runtime::lab::ScenarioActivity;
+use shardlab_runtime::lab::hooks::{
+    ClusterSyntax, CommandHooks, InspectionHooks, MetricHooks, RequestHooks,
+};
 use shardlab_runtime::lab::setup::{Builder, CommonConfig, NoMode, Setup};
 use shardlab_runtime::lab::{Capabilities, LabInfo};
 use shardlab_sim::NodeCostChange;
@@ -85,50 +88,6 @@ impl Setup for Spec {
     type Mode = NoMode;
     type Command = SqlCommand;
 
-    fn parse(_: &str, reader: &mut Reader<'_, '_>) -> ParseResult<(Self, CommonConfig)> {
-        let mut spec = Self::default();
-        let timeout = (Duration::seconds(1), Duration::seconds(1));
-        // The SQL engine places rows itself, so the strategy is unused.
-        let mut common =
-            CommonConfig { nodes: 4, timeout, ..CommonConfig::new(Strategy::Directory) };
-        while reader.peek().is_some() {
-            spec.parse_option(reader, &mut common)?;
-            if !reader.accept(",") {
-                break;
-            }
-        }
-        if spec.hedge.is_some() && spec.replicas == 1 {
-            let message = "`hedge` requires more than one replica; add `2 replicas`";
-            return reader.fail(String::from(message));
-        }
-        Ok((spec, common))
-    }
-
-    fn parse_command(
-        _: &str,
-        reader: &mut Reader<'_, '_>,
-    ) -> ParseResult<(Vec<String>, SqlCommand)> {
-        Ok((Vec::new(), command::parse_command(reader)?))
-    }
-
-    fn session(command: &SqlCommand) -> Option<&str> {
-        Some(&command.client)
-    }
-
-    fn set_session(command: &mut SqlCommand, client: &str) {
-        command.client = client.into();
-    }
-
-    fn command_request(
-        command: &SqlCommand,
-        handle: &mut SqlClusterHandle,
-        cluster: ClusterView<'_, Process>,
-        node: NodeId,
-    ) -> Option<Request> {
-        let is_gateway = matches!(cluster.config(node), Some(Config::Gateway(_)));
-        is_gateway.then(|| Request::Run(command.clone(), handle.clients.record_request(command)))
-    }
-
     fn build(&self, builder: &mut Builder<'_, Process>) -> SqlClusterHandle {
         let CommonConfig { nodes, timeout, .. } = builder.cluster().common;
         let bugs: Vec<Bug> = builder.bugs().collect();
@@ -166,3 +125,57 @@ impl Setup for Spec {
         handle.gateway
     }
 }
+
+impl ClusterSyntax for Spec {
+    fn parse(_: &str, reader: &mut Reader<'_, '_>) -> ParseResult<(Self, CommonConfig)> {
+        let mut spec = Self::default();
+        let timeout = (Duration::seconds(1), Duration::seconds(1));
+        // The SQL engine places rows itself, so the strategy is unused.
+        let mut common =
+            CommonConfig { nodes: 4, timeout, ..CommonConfig::new(Strategy::Directory) };
+        while reader.peek().is_some() {
+            spec.parse_option(reader, &mut common)?;
+            if !reader.accept(",") {
+                break;
+            }
+        }
+        if spec.hedge.is_some() && spec.replicas == 1 {
+            let message = "`hedge` requires more than one replica; add `2 replicas`";
+            return reader.fail(String::from(message));
+        }
+        Ok((spec, common))
+    }
+}
+
+impl CommandHooks for Spec {
+    fn parse_command(
+        _: &str,
+        reader: &mut Reader<'_, '_>,
+    ) -> ParseResult<(Vec<String>, SqlCommand)> {
+        Ok((Vec::new(), command::parse_command(reader)?))
+    }
+
+    fn session(command: &SqlCommand) -> Option<&str> {
+        Some(&command.client)
+    }
+
+    fn set_session(command: &mut SqlCommand, client: &str) {
+        command.client = client.into();
+    }
+
+    fn command_request(
+        command: &SqlCommand,
+        handle: &mut SqlClusterHandle,
+        cluster: ClusterView<'_, Process>,
+        node: NodeId,
+    ) -> Option<Request> {
+        let is_gateway = matches!(cluster.config(node), Some(Config::Gateway(_)));
+        is_gateway.then(|| Request::Run(command.clone(), handle.clients.record_request(command)))
+    }
+}
+
+impl RequestHooks for Spec {}
+
+impl InspectionHooks for Spec {}
+
+impl MetricHooks for Spec {}

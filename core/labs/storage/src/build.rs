@@ -11,6 +11,9 @@ use shardlab_base::text::{KeywordDoc, ReferenceSection};
 use shardlab_base::{NodeId, Role};
 use shardlab_placement::Strategy;
 use shardlab_runtime::lab::ScenarioActivity;
+use shardlab_runtime::lab::hooks::{
+    ClusterSyntax, CommandHooks, InspectionHooks, MetricHooks, RequestHooks,
+};
 use shardlab_runtime::lab::setup::{Builder, CommonConfig, NoCommand, NoMode, Setup};
 use shardlab_runtime::lab::{Capabilities, LabInfo};
 
@@ -62,6 +65,24 @@ impl Setup for Spec {
     type Mode = NoMode;
     type Command = NoCommand;
 
+    fn build(&self, builder: &mut Builder<'_, Process>) -> EngineNode {
+        let node = builder.register_node("n1", Role::Storage);
+        let enabled_bugs: Vec<Bug> = builder.bugs().collect();
+        let config = EngineNodeConfig {
+            engine: self.engine,
+            bugs: bugs::engine_flags(&enabled_bugs),
+            workload: self.workload,
+        };
+        builder.install(node, Rc::new(config));
+        EngineNode(node)
+    }
+
+    fn coordinator(built: &EngineNode) -> NodeId {
+        built.0
+    }
+}
+
+impl ClusterSyntax for Spec {
     fn parse(_: &str, reader: &mut Reader<'_, '_>) -> ParseResult<(Self, CommonConfig)> {
         let mut spec = Self::parse(reader)?;
         while reader.accept(",") {
@@ -90,20 +111,12 @@ impl Setup for Spec {
             }),
         ])
     }
-
-    fn build(&self, builder: &mut Builder<'_, Process>) -> EngineNode {
-        let node = builder.register_node("n1", Role::Storage);
-        let enabled_bugs: Vec<Bug> = builder.bugs().collect();
-        let config = EngineNodeConfig {
-            engine: self.engine,
-            bugs: bugs::engine_flags(&enabled_bugs),
-            workload: self.workload,
-        };
-        builder.install(node, Rc::new(config));
-        EngineNode(node)
-    }
-
-    fn coordinator(built: &EngineNode) -> NodeId {
-        built.0
-    }
 }
+
+impl CommandHooks for Spec {}
+
+impl RequestHooks for Spec {}
+
+impl InspectionHooks for Spec {}
+
+impl MetricHooks for Spec {}

@@ -19,6 +19,9 @@ use shardlab_base::{Duration, NodeId, Role};
 use shardlab_placement::Strategy;
 use shardlab_raft::{self as raft, Membership, Role as RaftRole};
 use shardlab_runtime::lab::ClusterView;
+use shardlab_runtime::lab::hooks::{
+    ClusterSyntax, CommandHooks, InspectionHooks, MetricHooks, RequestHooks,
+};
 use shardlab_runtime::lab::setup::{Builder, CommonConfig, NoMode, ScenarioActivity, Setup};
 use shardlab_runtime::lab::{Capabilities, LabInfo};
 use shardlab_sim::Fault;
@@ -77,118 +80,6 @@ impl Setup for Spec {
     type Process = Process;
     type Mode = NoMode;
     type Command = SessionCommand;
-
-    fn record_fault(
-        metrics: &mut DatabaseMetrics,
-        cluster: &ClusterView<'_, Process>,
-        node: NodeId,
-        fault: Fault,
-    ) {
-        if matches!(fault, Fault::Crashed | Fault::Halted | Fault::Wiped) {
-            metrics.on_crash(node);
-        }
-        let is_empty =
-            |durable: &DatabaseDisk| durable.rows.is_empty() && durable.log.log.last().index.0 == 0;
-        if fault == Fault::Wiped
-            && cluster.nodes().filter_map(|it| cluster.durable(it)).all(is_empty)
-        {
-            metrics.on_all_disks_wiped();
-        }
-    }
-
-    fn parse(_: &str, reader: &mut Reader<'_, '_>) -> ParseResult<(Self, CommonConfig)> {
-        let mut spec = Self::default();
-        while reader.peek().is_some() {
-            spec.parse_option(reader)?;
-            if !reader.accept(",") {
-                break;
-            }
-        }
-        if spec.workload.is_some() && spec.rows.is_empty() {
-            return reader.fail(String::from(
-                "a workload requires rows; add an option such as `100 rows = 10`",
-            ));
-        }
-        // The database is not sharded, so the strategy is unused.
-        Ok((
-            spec.clone(),
-            CommonConfig { nodes: spec.replicas, ..CommonConfig::new(Strategy::Directory) },
-        ))
-    }
-
-    fn parse_command(
-        keyword: &str,
-        reader: &mut Reader<'_, '_>,
-    ) -> ParseResult<(Vec<String>, SessionCommand)> {
-        let step = step::parse(keyword, reader)?;
-        Ok((Vec::new(), SessionCommand { session: Arc::default(), step }))
-    }
-
-    fn session(command: &SessionCommand) -> Option<&str> {
-        Some(&command.session)
-    }
-
-    fn set_session(command: &mut SessionCommand, session: &str) {
-        command.session = session.into();
-    }
-
-    fn declared_objects(command: &SessionCommand) -> Vec<&str> {
-        match &command.step {
-            SessionStep::Insert { row: name, .. } => Vec::from([&**name]),
-            _ => Vec::new(),
-        }
-    }
-
-    fn command_request(
-        command: &SessionCommand,
-        _: &mut Self::Built,
-        cluster: ClusterView<'_, Process>,
-        node: NodeId,
-    ) -> Option<Request> {
-        let config = cluster.config(node);
-        let hosts_sessions =
-            matches!(config, Some(Config::Database(_) | Config::SessionClients(_)));
-        hosts_sessions.then(|| Request::Execute(command.clone()))
-    }
-
-    fn completions(preceding: &[&str]) -> Vec<KeywordDoc> {
-        let levels = || level::LEVEL_KEYWORDS.to_vec();
-        let products = || level::PRODUCTS.iter().map(|(_, entry)| *entry).collect();
-        let like = ("like", "the database product to emulate: like mysql repeatable-read");
-        match preceding {
-            [] => levels().into_iter().chain([like]).collect(),
-            [name] if name.ends_with(':') => levels().into_iter().chain([like]).collect(),
-            [.., "like"] => products(),
-            [.., "like", _] => levels(),
-            [.., "clients"] => workload::WORKLOADS.to_vec(),
-            _ => Vec::new(),
-        }
-    }
-
-    fn chapters() -> Vec<ReferenceSection> {
-        let example = |(keyword, _)| {
-            let mut products = level::PRODUCTS.iter().map(|(product, _)| *product);
-            let product = products.find(|product| product.level(keyword).is_some());
-            let product = product.map_or("", DatabaseProduct::keyword);
-            format!("database a: like {product} {keyword}, x = 10, y = 20")
-        };
-        let products: Vec<KeywordDoc> = level::PRODUCTS.iter().map(|(_, entry)| *entry).collect();
-        Vec::from([
-            ReferenceSection::new("Isolation levels", level::LEVEL_KEYWORDS, example),
-            ReferenceSection::new("Database workloads", workload::WORKLOADS, |(keyword, _)| {
-                format!("database a: like locking, 100 rows = 10, 32 clients {keyword}")
-            }),
-            ReferenceSection::new("Emulated database products", &products, |(keyword, _)| {
-                format!("database a: like {keyword}, x = 10, y = 20")
-            }),
-        ])
-    }
-
-    fn leader_term(process: &Process) -> Option<u32> {
-        let Process::Replica(replica) = process else { return None };
-        let node = replica.raft();
-        (node.role() == RaftRole::Leader).then(|| node.term().0)
-    }
 
     fn build(&self, builder: &mut Builder<'_, Process>) -> NodeId {
         let role = if self.replicas > 1 { Role::Replica } else { Role::Storage };
@@ -252,5 +143,127 @@ impl Setup for Spec {
 
     fn coordinator(coordinator: &NodeId) -> NodeId {
         *coordinator
+    }
+}
+
+impl ClusterSyntax for Spec {
+    fn parse(_: &str, reader: &mut Reader<'_, '_>) -> ParseResult<(Self, CommonConfig)> {
+        let mut spec = Self::default();
+        while reader.peek().is_some() {
+            spec.parse_option(reader)?;
+            if !reader.accept(",") {
+                break;
+            }
+        }
+        if spec.workload.is_some() && spec.rows.is_empty() {
+            return reader.fail(String::from(
+                "a workload requires rows; add an option such as `100 rows = 10`",
+            ));
+        }
+        // The database is not sharded, so the strategy is unused.
+        Ok((
+            spec.clone(),
+            CommonConfig { nodes: spec.replicas, ..CommonConfig::new(Strategy::Directory) },
+        ))
+    }
+
+    fn completions(preceding: &[&str]) -> Vec<KeywordDoc> {
+        let levels = || level::LEVEL_KEYWORDS.to_vec();
+        let products = || level::PRODUCTS.iter().map(|(_, entry)| *entry).collect();
+        let like = ("like", "the database product to emulate: like mysql repeatable-read");
+        match preceding {
+            [] => levels().into_iter().chain([like]).collect(),
+            [name] if name.ends_with(':') => levels().into_iter().chain([like]).collect(),
+            [.., "like"] => products(),
+            [.., "like", _] => levels(),
+            [.., "clients"] => workload::WORKLOADS.to_vec(),
+            _ => Vec::new(),
+        }
+    }
+
+    fn chapters() -> Vec<ReferenceSection> {
+        let example = |(keyword, _)| {
+            let mut products = level::PRODUCTS.iter().map(|(product, _)| *product);
+            let product = products.find(|product| product.level(keyword).is_some());
+            let product = product.map_or("", DatabaseProduct::keyword);
+            format!("database a: like {product} {keyword}, x = 10, y = 20")
+        };
+        let products: Vec<KeywordDoc> = level::PRODUCTS.iter().map(|(_, entry)| *entry).collect();
+        Vec::from([
+            ReferenceSection::new("Isolation levels", level::LEVEL_KEYWORDS, example),
+            ReferenceSection::new("Database workloads", workload::WORKLOADS, |(keyword, _)| {
+                format!("database a: like locking, 100 rows = 10, 32 clients {keyword}")
+            }),
+            ReferenceSection::new("Emulated database products", &products, |(keyword, _)| {
+                format!("database a: like {keyword}, x = 10, y = 20")
+            }),
+        ])
+    }
+}
+
+impl CommandHooks for Spec {
+    fn parse_command(
+        keyword: &str,
+        reader: &mut Reader<'_, '_>,
+    ) -> ParseResult<(Vec<String>, SessionCommand)> {
+        let step = step::parse(keyword, reader)?;
+        Ok((Vec::new(), SessionCommand { session: Arc::default(), step }))
+    }
+
+    fn session(command: &SessionCommand) -> Option<&str> {
+        Some(&command.session)
+    }
+
+    fn set_session(command: &mut SessionCommand, session: &str) {
+        command.session = session.into();
+    }
+
+    fn declared_objects(command: &SessionCommand) -> Vec<&str> {
+        match &command.step {
+            SessionStep::Insert { row: name, .. } => Vec::from([&**name]),
+            _ => Vec::new(),
+        }
+    }
+
+    fn command_request(
+        command: &SessionCommand,
+        _: &mut Self::Built,
+        cluster: ClusterView<'_, Process>,
+        node: NodeId,
+    ) -> Option<Request> {
+        let config = cluster.config(node);
+        let hosts_sessions =
+            matches!(config, Some(Config::Database(_) | Config::SessionClients(_)));
+        hosts_sessions.then(|| Request::Execute(command.clone()))
+    }
+}
+
+impl RequestHooks for Spec {}
+
+impl InspectionHooks for Spec {
+    fn leader_term(process: &Process) -> Option<u32> {
+        let Process::Replica(replica) = process else { return None };
+        let node = replica.raft();
+        (node.role() == RaftRole::Leader).then(|| node.term().0)
+    }
+}
+
+impl MetricHooks for Spec {
+    fn record_fault(
+        metrics: &mut DatabaseMetrics,
+        cluster: &ClusterView<'_, Process>,
+        node: NodeId,
+        fault: Fault,
+    ) {
+        if matches!(fault, Fault::Crashed | Fault::Halted | Fault::Wiped) {
+            metrics.on_crash(node);
+        }
+        let is_empty =
+            |durable: &DatabaseDisk| durable.rows.is_empty() && durable.log.log.last().index.0 == 0;
+        if fault == Fault::Wiped
+            && cluster.nodes().filter_map(|it| cluster.durable(it)).all(is_empty)
+        {
+            metrics.on_all_disks_wiped();
+        }
     }
 }

@@ -1,8 +1,8 @@
 //! The traits that a lab crate implements.
 
 use super::{
-    CheckInput, ClusterView, EventMeta, MetricsCollector, MonitorResult, Observation,
-    ReadAttribution, Setup,
+    CheckInput, ClusterSyntax, ClusterView, CommandHooks, EventMeta, InspectionHooks, MetricHooks,
+    MetricsCollector, MonitorResult, Observation, ReadAttribution, RequestHooks, Setup,
 };
 use crate::client::{NodeEvent, Reply};
 use crate::metric::CommonMetrics;
@@ -22,7 +22,12 @@ pub trait Lab:
     + 'static
 {
     /// The parsed cluster statement.
-    type Spec: Setup<Process = Self>;
+    type Spec: Setup<Process = Self>
+        + ClusterSyntax
+        + CommandHooks
+        + RequestHooks
+        + InspectionHooks
+        + MetricHooks;
     /// Lab-specific trace events.
     type Event: Clone + Debug + Hash;
     /// Metrics of one cluster.

@@ -9,6 +9,7 @@ mod cluster_view;
 mod definition;
 mod erased;
 mod explanation;
+pub mod hooks;
 mod invariants;
 pub mod metrics;
 mod mutation;
@@ -23,6 +24,7 @@ pub use cluster_view::{ClusterView, LabView};
 pub use definition::{Field, Formatters, Invariant, Lab, LabInfo, Monitor, Observed, Trigger};
 pub use erased::*;
 pub use explanation::{ExplanationStep, TraceView};
+pub use hooks::{ClusterSyntax, CommandHooks, InspectionHooks, MetricHooks, RequestHooks};
 pub use invariants::{
     CheckInput, ErasedCheckInput, EventMeta, MonitorResult, NoInvariant, NoMonitor, Observation,
 };

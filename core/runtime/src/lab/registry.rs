@@ -1,8 +1,8 @@
 //! The set of labs that a scenario can use.
 
 use super::{
-    CommonConfig, Invariant, InvariantRef, Lab, LabCommand, LabInfo, LabMetrics, MetricsCollector,
-    OperationMode, Setup, Spec,
+    ClusterSyntax, CommandHooks, CommonConfig, Invariant, InvariantRef, Lab, LabCommand, LabInfo,
+    LabMetrics, MetricsCollector, OperationMode, Spec,
 };
 use crate::client;
 use crate::scenario::alias_entry;

@@ -1,10 +1,6 @@
-//! The hooks through which a lab parses its cluster statement, builds the cluster and handles
-//! commands.
+//! How a lab builds a cluster from its parsed statement. Its other hooks are in [`super::hooks`].
 
-use super::{
-    AdminCommand, Bug, ClusterView, CommandGoal, Config, ExplanationStep, KeyLocation, Lab,
-    MessageMutation, OperationMode, PlacementView, Process, Request, Spec, TraceView,
-};
+use super::{Bug, Config, Lab, OperationMode, Process, Request, Spec};
 use crate::client::Op;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -14,7 +10,6 @@ use core::marker::PhantomData;
 use core::ops::{Deref, DerefMut};
 use shardlab_base::machine::Machine;
 use shardlab_base::text::reader::{ParseResult, Reader};
-use shardlab_base::text::{KeywordDoc, ReferenceSection};
 use shardlab_base::{BudgetRef, Duration, NodeId, Role};
 use shardlab_placement::Strategy;
 use shardlab_placement::failure_domain::FailureDomain;
@@ -22,7 +17,7 @@ use shardlab_placement::job::PlacementInput;
 use shardlab_placement::keys::KeySet;
 use shardlab_placement::owners::Owners;
 use shardlab_placement::strategy::PlacementCost;
-use shardlab_sim::{Fault, World};
+use shardlab_sim::World;
 use shardlab_storage::{Batch, Item, Key, Value};
 
 /// A cluster as declared in a scenario.
@@ -185,7 +180,7 @@ pub trait BuildContext {
     /// Turns a node on, if it is off.
     fn start(&mut self, node: NodeId);
     fn request(&mut self, node: NodeId, request: Request);
-    /// Sends a request after `Setup::prepare` has completed for it.
+    /// Sends a request after `RequestHooks::prepare` has completed for it.
     fn prepare(&mut self, node: NodeId, request: Request);
 }
 
@@ -240,7 +235,7 @@ impl<L> DerefMut for Builder<'_, L> {
     }
 }
 
-/// Implemented by a lab's parsed cluster statement.
+/// Builds, preloads and resizes a cluster. Implemented by a lab's parsed cluster statement.
 pub trait Setup: Capabilities + Debug + Eq + Sized + 'static {
     /// Cluster state outside the nodes.
     type Built: Clone + Debug;
@@ -250,108 +245,6 @@ pub trait Setup: Capabilities + Debug + Eq + Sized + 'static {
     /// A lab-specific command; see `LabInfo::commands`.
     type Command: Clone + Debug + PartialEq + Eq;
 
-    fn declares_cluster(keyword: &str) -> bool {
-        Self::Process::INFO.statements.iter().any(|(known, _)| *known == keyword)
-    }
-
-    /// Parses the cluster statement after its keyword and name.
-    fn parse(keyword: &str, reader: &mut Reader<'_, '_>) -> ParseResult<(Self, CommonConfig)>;
-
-    /// Parses one of `LabInfo::operation_modes`.
-    fn parse_mode(reader: &mut Reader<'_, '_>) -> ParseResult<Self::Mode> {
-        reader.fail(String::from("this lab has no operation modes"))
-    }
-
-    /// Parses a command after its keyword. An empty list of target nodes means all.
-    fn parse_command(
-        keyword: &str,
-        reader: &mut Reader<'_, '_>,
-    ) -> ParseResult<(Vec<String>, Self::Command)> {
-        reader.fail(alloc::format!("unknown command `{keyword}`"))
-    }
-
-    /// Translates a command into a request; `None` if it does not apply to the node.
-    ///
-    /// Called once per command and node, even if the node is down. Client-side state belongs in
-    /// `Built`, which is checkpointed.
-    fn command_request(
-        _: &Self::Command,
-        _: &mut Self::Built,
-        _: ClusterView<'_, Self::Process>,
-        _: NodeId,
-    ) -> Option<<Self::Process as Machine>::Request> {
-        None
-    }
-
-    /// The reason why this cluster can never run the command, if any.
-    fn unsupported_command(&self, _: &Self::Command) -> Option<String> {
-        None
-    }
-
-    /// The reason why this cluster cannot use the mode, if any.
-    fn unsupported_mode(&self, _: Self::Mode) -> Option<String> {
-        None
-    }
-
-    /// The session that runs the command, as in `t1: commit`. Such a command is a step: by default
-    /// it runs one second after the previous step.
-    fn session(_: &Self::Command) -> Option<&str> {
-        None
-    }
-
-    fn set_session(_: &mut Self::Command, _: &str) {}
-
-    /// Names that the command introduces, other than nodes.
-    fn declared_objects(_: &Self::Command) -> Vec<&str> {
-        Vec::new()
-    }
-
-    /// Nodes that the command takes as arguments, and whether each name must resolve to one node.
-    fn referenced_nodes(_: &Self::Command) -> (Vec<&str>, bool) {
-        (Vec::new(), false)
-    }
-
-    /// Whether the command restores (`true`) or changes (`false`) the initial state; `None` if
-    /// neither. Lets the shrinker keep a change with its reversal. The callback resolves a name to
-    /// short node names.
-    fn restores_initial_state(
-        _: &Self::Command,
-        _: &CommonConfig,
-        _: &dyn Fn(&str) -> Vec<String>,
-    ) -> Option<bool> {
-        None
-    }
-
-    /// Checks limits shared with the scenario's other clusters of this lab.
-    fn check<'s>(
-        &'s self,
-        _: &mut Reader<'_, '_>,
-        _: impl Iterator<Item = &'s Self>,
-    ) -> ParseResult<()> {
-        Ok(())
-    }
-
-    /// A warning if the minimum and maximum clock drift, in parts per million, are unsafe for this
-    /// cluster or the given modes.
-    fn clock_drift_warning(
-        &self,
-        _: (i32, i32),
-        _: &mut dyn Iterator<Item = Self::Mode>,
-    ) -> Option<String> {
-        None
-    }
-
-    /// The keywords that must follow these words of the cluster statement; empty if an option is
-    /// next.
-    fn completions(_: &[&str]) -> Vec<KeywordDoc> {
-        Vec::new()
-    }
-
-    /// Additional chapters of the language reference.
-    fn chapters() -> Vec<ReferenceSection> {
-        Vec::new()
-    }
-
     /// Creates the cluster's nodes.
     fn build(&self, builder: &mut Builder<'_, Self::Process>) -> Self::Built;
 
@@ -359,140 +252,33 @@ pub trait Setup: Capabilities + Debug + Eq + Sized + 'static {
     fn coordinator(built: &Self::Built) -> NodeId;
 
     /// The nodes onto which a key is preloaded, if any.
-    fn initial_replicas(_: &Self::Built, _: &Key) -> Owners {
+    fn initial_replicas(_built: &Self::Built, _key: &Key) -> Owners {
         Owners::NONE
     }
 
-    fn placement_view(_: ClusterView<'_, Self::Process>, _: &Self::Built) -> Option<PlacementView> {
-        None
-    }
-
-    fn locate_key(
-        _: ClusterView<'_, Self::Process>,
-        _: &Self::Built,
-        _: &str,
-    ) -> Option<KeyLocation> {
-        None
-    }
-
-    /// Updates metrics after a fault. A crash can lose the trace event of a write that is
-    /// nonetheless durable. Network faults are reported for `NodeId::WORLD`.
-    fn record_fault(
-        _: &mut <Self::Process as Lab>::Metrics,
-        _: &ClusterView<'_, Self::Process>,
-        _: NodeId,
-        _: Fault,
-    ) {
-    }
-
-    /// Copies the monitor's findings into the metrics after a lab event or a fault.
-    fn sync_metrics(
-        _: &mut <Self::Process as Lab>::Metrics,
-        _: &<Self::Process as Lab>::Monitor,
-        _: &ClusterView<'_, Self::Process>,
-    ) {
-    }
-
-    /// Records the time that a node spent processing a message.
-    fn record_processing(
-        _: &mut <Self::Process as Lab>::Metrics,
-        _: &<Self::Process as Machine>::Message,
-        _: Duration,
-        _: shardlab_base::Time,
-    ) {
-    }
-
-    /// The reason why a goal is still pending; `None` if it was reached, was refused or does not
-    /// apply.
-    fn pending_reason(
-        _: ClusterView<'_, Self::Process>,
-        _: &Self::Built,
-        _: &CommandGoal,
-    ) -> Option<String> {
-        None
-    }
-
-    /// The term in which a node leads or, with many groups, the number that it leads. The name
-    /// `leader` resolves to the node with the highest value.
-    fn leader_term(_: &Self::Process) -> Option<u32> {
-        None
-    }
-
-    fn group_leader_term(_: &Self::Process, _: &str) -> Option<u32> {
-        None
-    }
-
-    /// Number of operations in a client's queue.
-    fn queued_count(_: &Self::Process) -> u64 {
-        0
-    }
-
-    /// Short status labels to draw at a node.
-    fn badges(_: &Self::Process) -> Vec<String> {
-        Vec::new()
-    }
-
     /// Initial items carried by a node's configuration.
-    fn preloaded(_: &<Self::Process as Machine>::Config) -> Option<Vec<Item>> {
+    fn preloaded(_config: &<Self::Process as Machine>::Config) -> Option<Vec<Item>> {
         None
     }
 
     /// Writes items to a disk before the run starts.
-    fn preload(_: &mut <Self::Process as Machine>::Durable, _: &Rc<Batch>) {}
+    fn preload(_disk: &mut <Self::Process as Machine>::Durable, _items: &Rc<Batch>) {}
 
     fn apply_change(
         &self,
-        _: &Self::Built,
-        _: &TopologyChange,
-        _: &mut Builder<'_, Self::Process>,
+        _built: &Self::Built,
+        _change: &TopologyChange,
+        _builder: &mut Builder<'_, Self::Process>,
     ) {
     }
 
     /// Configuration for the client with this short name; `None` if the lab has no clients.
     fn client_config(
         &self,
-        _: &str,
-        _: &Self::Built,
-        _: &Builder<'_, Self::Process>,
+        _short_name: &str,
+        _built: &Self::Built,
+        _builder: &Builder<'_, Self::Process>,
     ) -> Option<<Self::Process as Machine>::Config> {
-        None
-    }
-
-    /// The causal chain behind the client response with this sequence number; may be empty.
-    fn explain_event(_: TraceView<'_>, _: u32) -> Vec<ExplanationStep> {
-        Vec::new()
-    }
-
-    /// Returns `None` if the mutation does not apply to the message.
-    fn mutate_message(
-        _: &<Self::Process as Machine>::Message,
-        _: &MessageMutation,
-    ) -> Option<<Self::Process as Machine>::Message> {
-        None
-    }
-
-    /// Precomputes part of an expensive request within a work budget; returns true when done.
-    /// Simulated time does not advance.
-    fn prepare(
-        _: &mut Self::Process,
-        _: &<Self::Process as Machine>::Request,
-        _: &mut u64,
-    ) -> bool {
-        true
-    }
-
-    /// Completed and total units of `prepare`.
-    fn prepare_progress(_: &Self::Process) -> Option<(usize, usize)> {
-        None
-    }
-
-    /// Returns `None` if the command is unsupported.
-    fn admin_request(_: &AdminCommand) -> Option<<Self::Process as Machine>::Request> {
-        None
-    }
-
-    /// Returns `None` if the operation is unsupported.
-    fn client_request(_: &ClientOperation) -> Option<<Self::Process as Machine>::Request> {
         None
     }
 }
@@ -508,7 +294,7 @@ pub trait Capabilities {
         false
     }
 
-    fn uses_wall_clock(&self, _: &CommonConfig, _: ScenarioActivity) -> bool {
+    fn uses_wall_clock(&self, _common: &CommonConfig, _activity: ScenarioActivity) -> bool {
         true
     }
 
@@ -533,12 +319,12 @@ pub trait Capabilities {
     }
 
     /// Whether the built-in workload reports the named client metric.
-    fn reports_client_metric(&self, _: &str) -> bool {
+    fn reports_client_metric(&self, _metric: &str) -> bool {
         false
     }
 
     /// The reason why the configuration is unsafe, unless the matching planted bug is enabled.
-    fn misconfiguration(&self, _: &[Bug]) -> Option<&'static str> {
+    fn misconfiguration(&self, _bugs: &[Bug]) -> Option<&'static str> {
         None
     }
 
@@ -550,11 +336,11 @@ pub trait Capabilities {
         common.nodes
     }
 
-    fn preloaded_replicas(&self, _: &CommonConfig) -> u32 {
+    fn preloaded_replicas(&self, _common: &CommonConfig) -> u32 {
         0
     }
 
-    fn placement_cost(&self, _: &CommonConfig) -> Option<PlacementCost> {
+    fn placement_cost(&self, _common: &CommonConfig) -> Option<PlacementCost> {
         None
     }
 
@@ -567,7 +353,7 @@ pub trait Capabilities {
     }
 
     /// Whether the name denotes a current or future replica group.
-    fn is_group(&self, _: &str) -> bool {
+    fn is_group(&self, _name: &str) -> bool {
         false
     }
 }

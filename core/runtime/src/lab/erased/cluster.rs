@@ -2,9 +2,9 @@
 
 use super::{Config, Durable, DynEq, LabMetrics, Process, Request, Typed};
 use crate::lab::{
-    Bug, BuildContext, Builder, Capabilities, ClientOperation, ClusterView, CommandGoal,
-    CommonConfig, ExplanationStep, KeyLocation, Lab, LabInfo, PlacementView, Setup, TopologyChange,
-    TraceView,
+    Bug, BuildContext, Builder, Capabilities, ClientOperation, ClusterSyntax, ClusterView,
+    CommandGoal, CommandHooks, CommonConfig, ExplanationStep, InspectionHooks, KeyLocation, Lab,
+    LabInfo, PlacementView, RequestHooks, Setup, TopologyChange, TraceView,
 };
 use alloc::boxed::Box;
 use alloc::rc::Rc;
@@ -33,7 +33,7 @@ impl PartialEq for Spec {
 
 impl Eq for Spec {}
 
-/// Operations on a `Spec`. Undocumented methods forward to their namesakes in `Setup`.
+/// Operations on a `Spec`. Undocumented methods forward to the lab hook of that name.
 pub trait DynSpec: DynEq {
     /// Keywords and capabilities of the cluster's lab.
     fn lab(&self) -> &'static LabInfo;
@@ -172,7 +172,7 @@ handle! {
     ClusterState(Box<dyn DynClusterState>) for <L::Spec as Setup>::Built
 }
 
-/// Object-safe forms of the `Setup` methods that read a built cluster's state.
+/// Object-safe forms of the lab hooks that read a built cluster's state.
 pub trait DynClusterState: Any + Debug + DynClone {
     fn coordinator(&self) -> NodeId;
     fn initial_replicas(&self, key: &Key) -> Owners;
@@ -271,7 +271,7 @@ impl DerefMut for LabCommand {
     }
 }
 
-/// Object-safe forms of the `Setup` methods on a lab-specific command.
+/// Object-safe forms of the `CommandHooks` methods on a lab-specific command.
 pub trait DynCommand: DynEq + DynClone {
     /// The lab that defines the command.
     fn lab(&self) -> &'static LabInfo;

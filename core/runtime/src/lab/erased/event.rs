@@ -4,7 +4,7 @@ use super::{DynEq, Typed};
 use crate::client::{self, NodeEvent};
 use crate::lab::{
     AttemptOutcome, Lab, LeadershipChange, MessageMutation, MessageRole, MetricsCollector,
-    ScriptEvent, Setup, TimerRole, Trigger,
+    RequestHooks, ScriptEvent, TimerRole, Trigger,
 };
 use alloc::rc::Rc;
 use alloc::string::String;

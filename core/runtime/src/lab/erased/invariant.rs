@@ -3,8 +3,8 @@
 use super::{LabMetrics, Process, TraceEvent, Typed};
 use crate::client::invariants::ClientInvariant;
 use crate::lab::{
-    CheckInput, ClusterView, ErasedCheckInput, EventMeta, Invariant, Lab, Monitor, MonitorResult,
-    Observation, Observed, Setup,
+    CheckInput, ClusterView, ErasedCheckInput, EventMeta, Invariant, Lab, MetricHooks, Monitor,
+    MonitorResult, Observation, Observed,
 };
 use crate::metric::CommonMetrics;
 use alloc::boxed::Box;

@@ -2,7 +2,7 @@
 
 use super::{ClusterMonitor, Message, Request, Timer, TraceEvent, Typed};
 use crate::client::Reply;
-use crate::lab::{AdminCommand, Field, Lab, Setup};
+use crate::lab::{AdminCommand, Field, InspectionHooks, Lab, RequestHooks, Setup};
 use alloc::boxed::Box;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -123,7 +123,7 @@ fn downcast_input<L: Lab>(input: Input<Process>) -> Option<Input<L>> {
     })
 }
 
-/// Operations on a `Process`. Undocumented methods forward to their namesakes in `Setup`.
+/// Operations on a `Process`. Undocumented methods forward to the lab hook of that name.
 pub trait DynProcess: Any + Debug + DynClone {
     /// Steps the machine. Inputs that belong to another lab are ignored.
     fn handle(&mut self, input: Input<Process>, ctx: &mut Context<'_, Process>);

@@ -2,7 +2,7 @@
 
 use super::{Message, TraceEvent, Typed};
 use crate::client::metrics::CompletedOp;
-use crate::lab::{Alert, Lab, MetricsCollector, Setup};
+use crate::lab::{Alert, Lab, MetricHooks, MetricsCollector};
 use crate::metric::CommonMetrics;
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -30,7 +30,7 @@ impl DerefMut for LabMetrics {
     }
 }
 
-/// Object-safe form of `MetricsCollector` and `Setup::record_processing`.
+/// Object-safe form of `MetricsCollector` and `MetricHooks::record_processing`.
 pub trait DynMetrics: Any + Debug + DynClone {
     fn record_event(
         &mut self,

@@ -1,0 +1,241 @@
+//! The traits that a lab's cluster specification implements in addition to [`Setup`], one per
+//! responsibility. Only [`ClusterSyntax::parse`] has no default.
+
+use super::{
+    AdminCommand, ClientOperation, ClusterView, CommandGoal, CommonConfig, ExplanationStep,
+    KeyLocation, Lab, MessageMutation, PlacementView, Setup, TraceView,
+};
+use alloc::string::String;
+use alloc::vec::Vec;
+use shardlab_base::machine::Machine;
+use shardlab_base::text::reader::{ParseResult, Reader};
+use shardlab_base::text::{KeywordDoc, ReferenceSection};
+use shardlab_base::{Duration, NodeId};
+use shardlab_sim::Fault;
+
+/// Parses, validates and documents the cluster statement and operation modes.
+pub trait ClusterSyntax: Setup {
+    fn declares_cluster(keyword: &str) -> bool {
+        Self::Process::INFO.statements.iter().any(|(known, _)| *known == keyword)
+    }
+
+    /// Parses the cluster statement after its keyword and name.
+    fn parse(keyword: &str, reader: &mut Reader<'_, '_>) -> ParseResult<(Self, CommonConfig)>;
+
+    /// Parses one of `LabInfo::operation_modes`.
+    fn parse_mode(reader: &mut Reader<'_, '_>) -> ParseResult<Self::Mode> {
+        reader.fail(String::from("this lab has no operation modes"))
+    }
+
+    /// The reason why this cluster cannot use the mode, if any.
+    fn unsupported_mode(&self, _mode: Self::Mode) -> Option<String> {
+        None
+    }
+
+    /// Checks limits shared with the scenario's other clusters of this lab.
+    fn check<'s>(
+        &'s self,
+        _reader: &mut Reader<'_, '_>,
+        _other_clusters: impl Iterator<Item = &'s Self>,
+    ) -> ParseResult<()> {
+        Ok(())
+    }
+
+    /// A warning if the minimum and maximum clock drift, in parts per million, are unsafe for this
+    /// cluster or the given modes.
+    fn clock_drift_warning(
+        &self,
+        _drift_range: (i32, i32),
+        _modes: &mut dyn Iterator<Item = Self::Mode>,
+    ) -> Option<String> {
+        None
+    }
+
+    /// The keywords that must follow these words of the cluster statement; empty if an option is
+    /// next.
+    fn completions(_words: &[&str]) -> Vec<KeywordDoc> {
+        Vec::new()
+    }
+
+    /// Additional chapters of the language reference.
+    fn chapters() -> Vec<ReferenceSection> {
+        Vec::new()
+    }
+}
+
+/// Parses, analyzes and dispatches a lab's own scenario commands.
+pub trait CommandHooks: Setup {
+    /// Parses a command after its keyword. An empty list of target nodes means all.
+    fn parse_command(
+        keyword: &str,
+        reader: &mut Reader<'_, '_>,
+    ) -> ParseResult<(Vec<String>, Self::Command)> {
+        reader.fail(alloc::format!("unknown command `{keyword}`"))
+    }
+
+    /// Translates a command into a request; `None` if it does not apply to the node.
+    ///
+    /// Called once per command and node, even if the node is down. Client-side state belongs in
+    /// `Built`, which is checkpointed.
+    fn command_request(
+        _command: &Self::Command,
+        _built: &mut Self::Built,
+        _cluster: ClusterView<'_, Self::Process>,
+        _node: NodeId,
+    ) -> Option<<Self::Process as Machine>::Request> {
+        None
+    }
+
+    /// The reason why this cluster can never run the command, if any.
+    fn unsupported_command(&self, _command: &Self::Command) -> Option<String> {
+        None
+    }
+
+    /// The session that runs the command, as in `t1: commit`. Such a command is a step: by default
+    /// it runs one second after the previous step.
+    fn session(_command: &Self::Command) -> Option<&str> {
+        None
+    }
+
+    fn set_session(_command: &mut Self::Command, _session: &str) {}
+
+    /// Names that the command introduces, other than nodes.
+    fn declared_objects(_command: &Self::Command) -> Vec<&str> {
+        Vec::new()
+    }
+
+    /// Nodes that the command takes as arguments, and whether each name must resolve to one node.
+    fn referenced_nodes(_command: &Self::Command) -> (Vec<&str>, bool) {
+        (Vec::new(), false)
+    }
+
+    /// Whether the command restores (`true`) or changes (`false`) the initial state; `None` if
+    /// neither. Lets the shrinker keep a change with its reversal. The callback resolves a name to
+    /// short node names.
+    fn restores_initial_state(
+        _command: &Self::Command,
+        _common: &CommonConfig,
+        _resolve_name: &dyn Fn(&str) -> Vec<String>,
+    ) -> Option<bool> {
+        None
+    }
+}
+
+/// Translates the runtime's generic operations into a lab's requests and messages.
+pub trait RequestHooks: Setup {
+    /// Returns `None` if the mutation does not apply to the message.
+    fn mutate_message(
+        _message: &<Self::Process as Machine>::Message,
+        _mutation: &MessageMutation,
+    ) -> Option<<Self::Process as Machine>::Message> {
+        None
+    }
+
+    /// Precomputes part of an expensive request within a work budget; returns true when done.
+    /// Simulated time does not advance.
+    fn prepare(
+        _process: &mut Self::Process,
+        _request: &<Self::Process as Machine>::Request,
+        _budget: &mut u64,
+    ) -> bool {
+        true
+    }
+
+    /// Completed and total units of `prepare`.
+    fn prepare_progress(_process: &Self::Process) -> Option<(usize, usize)> {
+        None
+    }
+
+    /// Returns `None` if the command is unsupported.
+    fn admin_request(_command: &AdminCommand) -> Option<<Self::Process as Machine>::Request> {
+        None
+    }
+
+    /// Returns `None` if the operation is unsupported.
+    fn client_request(_operation: &ClientOperation) -> Option<<Self::Process as Machine>::Request> {
+        None
+    }
+}
+
+/// Read-only queries on a running cluster, for the UI, warnings and name resolution.
+pub trait InspectionHooks: Setup {
+    fn placement_view(
+        _cluster: ClusterView<'_, Self::Process>,
+        _built: &Self::Built,
+    ) -> Option<PlacementView> {
+        None
+    }
+
+    fn locate_key(
+        _cluster: ClusterView<'_, Self::Process>,
+        _built: &Self::Built,
+        _key: &str,
+    ) -> Option<KeyLocation> {
+        None
+    }
+
+    /// The reason why a goal is still pending; `None` if it was reached, was refused or does not
+    /// apply.
+    fn pending_reason(
+        _cluster: ClusterView<'_, Self::Process>,
+        _built: &Self::Built,
+        _goal: &CommandGoal,
+    ) -> Option<String> {
+        None
+    }
+
+    /// The term in which a node leads or, with many groups, the number that it leads. The name
+    /// `leader` resolves to the node with the highest value.
+    fn leader_term(_process: &Self::Process) -> Option<u32> {
+        None
+    }
+
+    fn group_leader_term(_process: &Self::Process, _group: &str) -> Option<u32> {
+        None
+    }
+
+    /// Number of operations in a client's queue.
+    fn queued_count(_process: &Self::Process) -> u64 {
+        0
+    }
+
+    /// Short status labels to draw at a node.
+    fn badges(_process: &Self::Process) -> Vec<String> {
+        Vec::new()
+    }
+
+    /// The causal chain behind the client response with this sequence number; may be empty.
+    fn explain_event(_trace: TraceView<'_>, _seq: u32) -> Vec<ExplanationStep> {
+        Vec::new()
+    }
+}
+
+/// Updates the metrics that trace events alone cannot determine.
+pub trait MetricHooks: Setup {
+    /// Updates metrics after a fault. A crash can lose the trace event of a write that is
+    /// nonetheless durable. Network faults are reported for `NodeId::WORLD`.
+    fn record_fault(
+        _metrics: &mut <Self::Process as Lab>::Metrics,
+        _cluster: &ClusterView<'_, Self::Process>,
+        _node: NodeId,
+        _fault: Fault,
+    ) {
+    }
+
+    /// Copies the monitor's findings into the metrics after a lab event or a fault.
+    fn sync_metrics(
+        _metrics: &mut <Self::Process as Lab>::Metrics,
+        _monitor: &<Self::Process as Lab>::Monitor,
+        _cluster: &ClusterView<'_, Self::Process>,
+    ) {
+    }
+
+    /// Records the time that a node spent processing a message.
+    fn record_processing(
+        _metrics: &mut <Self::Process as Lab>::Metrics,
+        _message: &<Self::Process as Machine>::Message,
+        _duration: Duration,
+        _now: shardlab_base::Time,
+    ) {
+    }
+}
