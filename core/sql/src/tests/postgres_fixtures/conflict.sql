@@ -5,40 +5,40 @@ INSERT INTO t VALUES (2, 'b', 3), (3, 'z3', 8), (4, 'd', 6), (5, 'e', 6);
 INSERT INTO t VALUES (2, 'q', 1), (9, 'nine', 2) ON CONFLICT (id) DO NOTHING RETURNING id;
 -- 9
 INSERT INTO t VALUES (10, 'b', 1), (11, 'eleven', 2) ON CONFLICT (id) DO NOTHING RETURNING id;
--- !
+-- ERROR 23505
 INSERT INTO t VALUES (10, 'b', 1), (11, 'eleven', 2) ON CONFLICT (code) DO NOTHING RETURNING id;
 -- 11
 INSERT INTO t VALUES (2, 'B', 7), (12, 'twelve', 2) ON CONFLICT (id) DO UPDATE SET n = t.n + excluded.n, code = excluded.code RETURNING *;
 -- 12 twelve 2
 -- 2 B 10
 INSERT INTO t VALUES (2, 'B', 7), (2, 'C', 2) ON CONFLICT (id) DO UPDATE SET n = excluded.n;
--- !
+-- ERROR 21000
 INSERT INTO t VALUES (30, 'B', 7), (30, 'C', 2) ON CONFLICT (id) DO UPDATE SET n = excluded.n;
--- !
+-- ERROR 23505
 INSERT INTO t VALUES (30, 'BB', 7), (30, 'C', 2) ON CONFLICT (id) DO NOTHING RETURNING *;
 -- 30 BB 7
 INSERT INTO t VALUES (2, 'B', 7), (3, 'x', 2) ON CONFLICT (id) DO UPDATE SET n = excluded.n WHERE t.id = 3 RETURNING *;
 -- 3 z3 2
 INSERT INTO t VALUES (2, 'B', 7) ON CONFLICT (id) DO UPDATE SET n = n + 1;
--- !
+-- ERROR 42702
 INSERT INTO t VALUES (2, 'B', 7) ON CONFLICT (id) DO UPDATE SET n = -5;
--- !
+-- ERROR 23514
 INSERT INTO t VALUES (2, 'B', -7) ON CONFLICT (id) DO UPDATE SET n = 5;
--- !
+-- ERROR 23514
 INSERT INTO t VALUES (2, 'B', 7) ON CONFLICT (n) DO UPDATE SET n = 5;
--- !
+-- ERROR 42P10
 INSERT INTO t VALUES (2, 'B', 7) ON CONFLICT DO UPDATE SET n = 5;
--- !
+-- ERROR 42601
 INSERT INTO t VALUES (2, 'B', 7) ON CONFLICT ON CONSTRAINT t_pkey DO UPDATE SET n = 50 RETURNING n;
 -- 50
 INSERT INTO t VALUES (2, 'B', 7) ON CONFLICT ON CONSTRAINT t_code_key DO UPDATE SET n = 51 RETURNING n;
 -- 51
 INSERT INTO t VALUES (2, 'B', 7) ON CONFLICT (id) DO UPDATE SET code = 'd';
--- !
+-- ERROR 23505
 INSERT INTO t VALUES (2, 'B', 7) ON CONFLICT (id) DO UPDATE SET id = 40 RETURNING *;
 -- 40 B 51
 INSERT INTO t VALUES (40, 'B', 7), (2, 'two', 8) ON CONFLICT (id) DO UPDATE SET id = 2, n = excluded.n RETURNING *;
--- !
+-- ERROR 21000
 INSERT INTO t VALUES (40, 'B', 7), (3, 'two', 8) ON CONFLICT (id) DO UPDATE SET n = (SELECT max(n) FROM t) + excluded.n RETURNING *;
 -- 3 z3 59
 -- 40 B 58
@@ -68,17 +68,17 @@ INSERT INTO c VALUES (1, 1, 'X'), (1, 3, 'Y'), (1, NULL, 'Z') ON CONFLICT (b, a)
 -- 1 1 xX
 -- 1 3 Y
 INSERT INTO c VALUES (1, 1, 'X') ON CONFLICT (a) DO NOTHING;
--- !
+-- ERROR 42P10
 INSERT INTO c DEFAULT VALUES RETURNING *;
 -- - - -
 INSERT INTO c VALUES (5) RETURNING *;
 -- 5 - -
 INSERT INTO c VALUES (1, 2, 'w') ON CONFLICT (a, b) DO UPDATE SET v = 'k', v = 'l';
--- !
+-- ERROR 42601
 INSERT INTO c VALUES (1, 2, 'w') ON CONFLICT (a, b) DO UPDATE SET q = 'k';
--- !
+-- ERROR 42703
 INSERT INTO c VALUES (1, 2, 'w') ON CONFLICT (a, b) DO UPDATE SET v = excluded.nope;
--- !
+-- ERROR 42703
 SELECT * FROM c ORDER BY a, b, v;
 -- 1 1 xX
 -- 1 2 y

@@ -100,15 +100,15 @@ SELECT u.id, x.id, y.m FROM u, LATERAL (SELECT o.id, o.amount FROM o WHERE o.uid
 -- 2 14 5
 -- 3 15 -
 SELECT u.id FROM u, (SELECT u.id) x;
--- !
+-- ERROR 42P01
 SELECT u.id FROM u RIGHT JOIN LATERAL (SELECT u.id AS j) x ON true;
--- !
+-- ERROR 42P10
 SELECT u.id FROM u, LATERAL u;
--- !
+-- ERROR 42601
 SELECT i FROM generate_series(1, 5, 0) AS i;
--- !
+-- ERROR 22023
 SELECT i FROM generate_series(1, 'x') AS i;
--- !
+-- ERROR 22P02
 SELECT DISTINCT ON (uid) uid, id, amount FROM o ORDER BY uid, amount DESC, id;
 -- 1 11 70
 -- 2 14 9
@@ -145,9 +145,9 @@ SELECT DISTINCT ON (uid) uid FROM o UNION ALL SELECT 99 ORDER BY 1;
 -- 8
 -- 99
 SELECT DISTINCT ON (uid) id FROM o ORDER BY id;
--- !
+-- ERROR 42P10
 SELECT DISTINCT ON (uid, kind) id FROM o ORDER BY uid, id, kind;
--- !
+-- ERROR 42P10
 SELECT DISTINCT ON (uid) uid, row_number() OVER (ORDER BY id) FROM o ORDER BY uid, id;
 -- 1 1
 -- 2 4
@@ -169,6 +169,6 @@ SELECT id, (SELECT n) AS x, (SELECT u.id WHERE n > 1) AS y FROM u ORDER BY id;
 -- 3 1 -
 -- 4 - -
 SELECT kind, max(amount) FROM o GROUP BY kind, max;
--- !
+-- ERROR 42803
 SELECT kind, max(amount) FROM o GROUP BY 1, 2;
--- !
+-- ERROR 42803

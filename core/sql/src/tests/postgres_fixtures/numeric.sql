@@ -83,9 +83,9 @@ SELECT 2.5::int, 3.5::int, -2.5::int, 2.4999::bigint, 0.5::smallint, 2.5::float8
 SELECT 1.23456::numeric(4, 2), 0.005::numeric(3, 2), 99.994::numeric(4, 2), 7::numeric(5, 3), '12.345'::numeric(10, 1), 1234.5::numeric(5), CAST(1.5 AS DECIMAL(3, 0)), 12345::numeric(3, -2), 0.00123::numeric(2, 4);
 -- 1.23 0.01 99.99 7.000 12.3 1235 2 12300 0.0012
 SELECT 99.995::numeric(4, 2);
--- !
+-- ERROR 22003
 SELECT 100::numeric(4, 2);
--- !
+-- ERROR 22003
 SELECT 0.1::float8::numeric, (1 / 3.0)::float8::numeric, 1e20::float8::numeric, 1.5e-7::float8::numeric, 123456789.123456789::float8::numeric, 2::float8::numeric;
 -- 0.1 0.333333333333333 100000000000000000000 0.00000015 123456789.123457 2
 SELECT 0.1::float8, 12345678901234567890.5::float8, 1e-5::float8, 1.10::text, 1.10 || 'x', '1.50'::numeric, ' -7.0 '::numeric, '+.5'::numeric, '1E2'::numeric;
@@ -181,11 +181,11 @@ SELECT id, price FROM prices WHERE id IN (1, 7) ORDER BY id;
 -- 1 11.00
 -- 7 7.81
 UPDATE prices SET price = 123456789 WHERE id = 1;
--- !
+-- ERROR 22003
 INSERT INTO prices (id, price) VALUES (8, 99999999.995);
--- !
+-- ERROR 22003
 INSERT INTO prices (id, price) VALUES (8, 1e8);
--- !
+-- ERROR 22003
 INSERT INTO prices (id, price, pieces) VALUES (8, 1.234567, 2.5), (9, 2, 3.5);
 SELECT price, pieces FROM prices WHERE id > 7 ORDER BY id;
 -- 1.23 3
@@ -199,29 +199,29 @@ SELECT top FROM sums;
 -- 1.23456789
 -- 1.23456789
 SELECT 1 / 0.0;
--- !
+-- ERROR 22012
 SELECT 1.5 % 0;
--- !
+-- ERROR 22012
 SELECT 'abc'::numeric;
--- !
+-- ERROR 22P02
 SELECT '1.5.5'::numeric;
--- !
+-- ERROR 22P02
 SELECT ''::numeric;
--- !
+-- ERROR 22P02
 SELECT 9223372036854775808::bigint;
--- !
+-- ERROR 22003
 SELECT 3000000000.4::int;
--- !
+-- ERROR 22003
 SELECT true::numeric;
--- !
+-- ERROR 42846
 SELECT sum('a') FROM prices;
--- !
+-- ERROR 42725
 SELECT 1.5 & 1;
--- !
+-- ERROR 42883
 SELECT '1.5' + 2;
--- !
+-- ERROR 22P02
 SELECT 1.5 || 2.50;
--- !
+-- ERROR 42883
 SELECT 1.5::text = '1.5', length(1.50::text);
 -- t 4
 SELECT count(*) FROM prices GROUP BY price * 0 ORDER BY count(*);

@@ -10,7 +10,7 @@ INSERT INTO t VALUES (4, 'd', 5) RETURNING id + 10 AS x, code || '!', (SELECT co
 INSERT INTO t AS u VALUES (5, 'e', 5) RETURNING u.id, n * 2;
 -- 5 10
 INSERT INTO t AS u VALUES (6, 'f', 5) RETURNING t.id;
--- !
+-- ERROR 42P01
 UPDATE t SET n = n + 1 WHERE id > 2 RETURNING id, n, (SELECT sum(n) FROM t);
 -- 3 4 19
 -- 4 6 19
@@ -22,7 +22,7 @@ DELETE FROM t x WHERE x.id = 1 RETURNING *, (SELECT count(*) FROM t);
 SELECT count(*) FROM t;
 -- 4
 DELETE FROM t WHERE id = 2 RETURNING 1 / (n - 3);
--- !
+-- ERROR 22012
 SELECT * FROM t ORDER BY id;
 -- 2 b 3
 -- 3 z3 8
@@ -30,9 +30,9 @@ SELECT * FROM t ORDER BY id;
 -- 5 e 6
 DELETE FROM t WHERE id = 77 RETURNING *;
 DELETE FROM t RETURNING count(*);
--- !
+-- ERROR 42803
 INSERT INTO t VALUES (2, 'q', 1) RETURNING id;
--- !
+-- ERROR 23505
 CREATE TABLE s (id SERIAL PRIMARY KEY, v TEXT);
 INSERT INTO s (v) VALUES ('a'), ('b') RETURNING id, v;
 -- 1 a

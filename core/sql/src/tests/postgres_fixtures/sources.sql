@@ -36,8 +36,8 @@ SELECT * FROM o ORDER BY tid;
 -- 5 7 m
 -- 9 900 m
 UPDATE t SET a = 1 FROM t WHERE t.id = 1;
--- !
+-- ERROR 42712
 UPDATE t SET a = 1 FROM o WHERE o.nope = t.id;
--- !
+-- ERROR 42703
 DELETE FROM t USING o WHERE n;
--- !
+-- ERROR 42804

@@ -38,4 +38,4 @@ select id, stddev(n) over (order by id rows 2 preceding) from t where id < 6 ord
 -- 4 6.0699077697551001
 -- 5 8.0769519209497176
 select stddev(id::text) from t;
--- !
+-- ERROR 42883

@@ -3,7 +3,7 @@
 create table e (at timestamp with time zone primary key, plain timestamp);
 insert into e values ('2024-03-01 01:30+02', '2024-03-01 01:30+02'), ('2024-03-01T00:00:00Z', '2024-03-01'), ('2024-03-01 10:00:00.25 -0330', null);
 insert into e values ('2024-03-01 05:45+05:45', null);
--- !
+-- ERROR 23505
 select * from e order by at;
 -- 2024-02-29 23:30:00+00 2024-03-01 01:30:00
 -- 2024-03-01 00:00:00+00 2024-03-01 00:00:00
@@ -32,13 +32,13 @@ select plain from e union select at from e order by 1;
 select timestamp with time zone '2024-01-01 00:00 UTC', timestamp without time zone '2024-01-01 00:00+01';
 -- 2024-01-01 00:00:00+00 2024-01-01 00:00:00
 select timestamptz '2024-01-01 00:00+16';
--- !
+-- ERROR 22009
 select timestamptz '2024-01-01 00:00+';
--- !
+-- ERROR 22007
 select timestamptz '2024-01-01 00:00+01:60';
--- !
+-- ERROR 22009
 select at + at from e;
--- !
+-- ERROR 42883
 select d + 1 from (select null::date as d) as x union select date '2024-01-01' order by 1;
 -- 2024-01-01
 -- -
