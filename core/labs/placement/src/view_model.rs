@@ -24,7 +24,7 @@ pub struct KeyMovement {
 #[must_use]
 pub fn analyses(session: &Session) -> Vec<(usize, AnalysisView)> {
     session
-        .all_cluster_nodes()
+        .lab_clusters()
         .filter_map(|cluster| Some((cluster.cluster_index(), views::analysis_view(cluster)?)))
         .collect()
 }
@@ -32,7 +32,7 @@ pub fn analyses(session: &Session) -> Vec<(usize, AnalysisView)> {
 /// Cheap hashes that change whenever `analyses` does within one scenario.
 #[must_use]
 pub fn fingerprints(session: &Session) -> Vec<u64> {
-    session.all_cluster_nodes().map(views::fingerprint).collect()
+    session.lab_clusters().map(views::fingerprint).collect()
 }
 
 /// At most `limit` evenly sampled keys, with their owners.

@@ -12,7 +12,7 @@ pub use crate::inspect::{
 #[must_use]
 pub fn key_replicas(session: &Session, cluster: usize, key: &str) -> Option<KeyReplicasView> {
     inspect::key_replicas(
-        session.all_cluster_nodes().find(|view| view.cluster_index() == cluster)?,
+        session.lab_clusters().find(|view| view.cluster_index() == cluster)?,
         key,
     )
 }
@@ -20,7 +20,7 @@ pub fn key_replicas(session: &Session, cluster: usize, key: &str) -> Option<KeyR
 /// The replicas of `key` in the first quorum cluster. An empty `key` selects the most divergent one.
 #[must_use]
 pub fn inspected_key_replicas(session: &Session, key: &str) -> Option<KeyReplicasView> {
-    let view = session.all_cluster_nodes().next()?;
+    let view = session.lab_clusters().next()?;
     match key {
         "" => inspect::key_replicas(view, &inspect::most_divergent_key(view)?),
         key => inspect::key_replicas(view, key),
@@ -31,7 +31,7 @@ pub fn inspected_key_replicas(session: &Session, key: &str) -> Option<KeyReplica
 #[must_use]
 pub fn hints(session: &Session, cluster: usize) -> Vec<HintView> {
     session
-        .all_cluster_nodes()
+        .lab_clusters()
         .find(|view| view.cluster_index() == cluster)
         .map(inspect::hints)
         .unwrap_or_default()
@@ -41,5 +41,5 @@ pub fn hints(session: &Session, cluster: usize) -> Vec<HintView> {
 /// too many records to compare.
 #[must_use]
 pub fn tree_differences(session: &Session) -> Option<Vec<MerkleDiffView>> {
-    inspect::merkle_diffs(session.all_cluster_nodes().next()?)
+    inspect::merkle_diffs(session.lab_clusters().next()?)
 }

@@ -13,7 +13,7 @@ pub use crate::inspect::{
 /// The replicas of all groups, including crashed ones, ordered by node ID.
 #[must_use]
 pub fn replicas(session: &Session) -> Vec<ReplicaView> {
-    let mut replicas: Vec<_> = session.all_cluster_nodes().flat_map(inspect::replicas).collect();
+    let mut replicas: Vec<_> = session.lab_clusters().flat_map(inspect::replicas).collect();
     replicas.sort_by_key(|replica| replica.id);
     replicas
 }
@@ -21,7 +21,7 @@ pub fn replicas(session: &Session) -> Vec<ReplicaView> {
 /// The clients of all groups, ordered by node ID.
 #[must_use]
 pub fn clients(session: &Session) -> Vec<ClientView> {
-    let mut clients: Vec<_> = session.all_cluster_nodes().flat_map(inspect::clients).collect();
+    let mut clients: Vec<_> = session.lab_clusters().flat_map(inspect::clients).collect();
     clients.sort_by_key(|client| client.id);
     clients
 }
@@ -30,7 +30,7 @@ pub fn clients(session: &Session) -> Vec<ClientView> {
 #[must_use]
 pub fn client(session: &Session, name: &str) -> Option<ClientView> {
     session
-        .all_cluster_nodes()
+        .lab_clusters()
         .flat_map(inspect::clients)
         .find(|client| session.name(client.id) == name)
 }

@@ -5,7 +5,7 @@ use super::{
     LabMetrics, MetricsCollector, OperationMode, Spec,
 };
 use crate::client;
-use crate::scenario::alias_entry;
+use crate::scenario::aliases;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::fmt;
@@ -112,7 +112,7 @@ impl Registry {
     #[must_use]
     pub fn bug(self, keyword: &str) -> Option<Bug> {
         self.bugs()
-            .find(|(known, _)| *known == alias_entry::resolve(alias_entry::BUGS, keyword))
+            .find(|(known, _)| *known == aliases::resolve(aliases::BUGS, keyword))
             .map(|(known, _)| Bug(known))
     }
 

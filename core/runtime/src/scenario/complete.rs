@@ -1,6 +1,6 @@
 //! Syntax highlighting and completion.
 
-use super::alias_entry;
+use super::aliases;
 use super::check::known_names;
 use super::keywords::{
     DISK_OPTIONS, KeywordDoc, NODE_OPTIONS, OPERATIONS, QUANTIFIERS, TRAFFIC_OPTIONS, events,
@@ -36,7 +36,7 @@ pub fn highlight(labs: Registry, text: &str) -> Vec<(u32, u32, &'static str)> {
     let keywords = Vec::from_iter(statement_keywords(labs));
     for line in tokenize(text) {
         for (index, token) in line.tokens.iter().enumerate() {
-            let canonical = alias_entry::resolve(alias_entry::STATEMENTS, token.raw);
+            let canonical = aliases::resolve(aliases::STATEMENTS, token.raw);
             let is_one_of =
                 |entries: &[KeywordDoc]| entries.iter().any(|(word, _)| *word == canonical);
             let css_class = match token.kind {
@@ -129,7 +129,7 @@ pub fn complete(labs: Registry, text: &str, cursor: u32) -> Vec<Completion> {
         ["every", _, rest @ ..] => rest.len() % 2 == 0,
         ["when", .., last] => {
             events(labs)
-                .any(|(event, _)| event == alias_entry::resolve(alias_entry::TRIGGERS, last))
+                .any(|(event, _)| event == aliases::resolve(aliases::TRIGGERS, last))
                 || *last == "again"
         }
         _ => false,

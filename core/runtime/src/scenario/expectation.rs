@@ -1,6 +1,6 @@
 //! Parses expectations, such as `expect staleness(a) p99 < 200ms`.
 
-use super::alias_entry;
+use super::aliases;
 use super::ast::{
     Assertion, Comparison, Expectation, Expected, MetricName, Scenario, TemporalQuantifier,
 };
@@ -33,7 +33,7 @@ pub(super) fn parse_expectation(
         return reader.expected_next("an invariant or a comparison, such as `lost = 0`");
     };
     let (word, subject) = split_name(first.raw);
-    let word = alias_entry::resolve(alias_entry::INVARIANTS, word);
+    let word = aliases::resolve(aliases::INVARIANTS, word);
     let is_invariant = invariants(labs).any(|(keyword, _)| keyword == word);
     let has_comparison = reader.peek().is_some_and(|token| token.raw != "within");
     let assertion = if is_invariant && !has_comparison {
@@ -180,11 +180,11 @@ fn parse_metric(
         subject = next_subject.or(subject);
     }
     if is_metric(labs, &name) {
-        let word = String::from(alias_entry::resolve(alias_entry::METRICS, &name));
+        let word = String::from(aliases::resolve(aliases::METRICS, &name));
         return Ok(MetricName { keyword: word, subject });
     }
     if invariants(labs)
-        .any(|(invariant, _)| invariant == alias_entry::resolve(alias_entry::INVARIANTS, &name))
+        .any(|(invariant, _)| invariant == aliases::resolve(aliases::INVARIANTS, &name))
     {
         return reader.fail(format!(
             "expected a metric, found invariant `{name}`; write `expect {name}` without a \
@@ -197,13 +197,13 @@ fn parse_metric(
 }
 
 fn is_metric(labs: Registry, word: &str) -> bool {
-    metrics(labs).chain(alias_entry::METRICS.iter().copied()).any(|(known, _)| known == word)
+    metrics(labs).chain(aliases::METRICS.iter().copied()).any(|(known, _)| known == word)
 }
 
 /// Whether further words can extend `prefix` to a metric name or alias.
 fn is_metric_prefix(labs: Registry, prefix: &str) -> bool {
     metrics(labs)
-        .chain(alias_entry::METRICS.iter().copied())
+        .chain(aliases::METRICS.iter().copied())
         .any(|(name, _)| name.strip_prefix(prefix).is_some_and(|rest| rest.starts_with('-')))
 }
 

@@ -15,7 +15,7 @@
 //! Invariant: neither panics or takes more than linear time, and valid statements run even if
 //! others have errors.
 
-pub mod alias_entry;
+pub mod aliases;
 pub mod ast;
 pub mod check;
 mod clock;

@@ -10,7 +10,7 @@ mod warnings;
 
 pub(super) use warnings::check_faults;
 
-use super::alias_entry;
+use super::aliases;
 use super::ast::{Command, Scenario, Statement};
 use super::check::LEADER;
 use super::keywords::NEMESIS_FAULTS;
@@ -91,7 +91,7 @@ pub(super) fn parse_nemesis(reader: &mut Reader<'_, '_>) -> ParseResult<Command>
                 reader.next_token();
                 match NEMESIS_FAULTS
                     .iter()
-                    .find(|(word, _)| *word == alias_entry::resolve(alias_entry::FAULTS, raw))
+                    .find(|(word, _)| *word == aliases::resolve(aliases::FAULTS, raw))
                 {
                     Some((word, _)) => spec.faults.push(word),
                     None => return reader.unknown("fault", token, NEMESIS_FAULTS),

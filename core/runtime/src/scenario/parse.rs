@@ -1,6 +1,6 @@
 //! The parser's entry point.
 
-use super::alias_entry;
+use super::aliases;
 use super::ast::{Scenario, Statement, When};
 use super::check;
 use super::keywords::{OPERATIONS, events, statement_keywords};
@@ -184,7 +184,7 @@ fn parse_when(labs: Registry, reader: &mut Reader<'_, '_>, last: &When) -> Parse
             reader.next_token();
             let is_event = |word: &str| {
                 events(labs)
-                    .any(|(event, _)| event == alias_entry::resolve(alias_entry::TRIGGERS, word))
+                    .any(|(event, _)| event == aliases::resolve(aliases::TRIGGERS, word))
             };
             let Some(first) = reader.next_token() else {
                 return reader.expected_next("an event, such as `n1 crashed`");
@@ -196,7 +196,7 @@ fn parse_when(labs: Registry, reader: &mut Reader<'_, '_>, last: &When) -> Parse
                 let is_command = |word: &str| {
                     !is_event(word)
                         && statement_keywords(labs)
-                            .any(|it| it.0 == alias_entry::resolve(alias_entry::STATEMENTS, word))
+                            .any(|it| it.0 == aliases::resolve(aliases::STATEMENTS, word))
                 };
                 match reader.next_token().filter(|second| !is_command(second.raw)) {
                     Some(event) => (Some(String::from(first.raw)), event),
@@ -210,7 +210,7 @@ fn parse_when(labs: Registry, reader: &mut Reader<'_, '_>, last: &When) -> Parse
             let delay = Duration::ZERO;
             Ok(When::On {
                 node,
-                event: String::from(alias_entry::resolve(alias_entry::TRIGGERS, event.raw)),
+                event: String::from(aliases::resolve(aliases::TRIGGERS, event.raw)),
                 repeats,
                 delay,
             })

@@ -1,6 +1,6 @@
 //! Parses commands: faults, topology changes, client operations and captions.
 
-use super::alias_entry;
+use super::aliases;
 use super::ast::{Command, DiskChange, TargetedCommand, TrafficSpec};
 use super::header::MAX_VALUE_BYTES;
 use super::keywords::{DISK_OPTIONS, NODE_OPTIONS, OPERATIONS};
@@ -56,7 +56,7 @@ pub(super) fn parse(
         Some(cluster) => names.into_iter().map(|name| format!("{cluster}.{name}")).collect(),
         None => names,
     };
-    let keyword = alias_entry::resolve(alias_entry::STATEMENTS, reader.peek_text());
+    let keyword = aliases::resolve(aliases::STATEMENTS, reader.peek_text());
     let expected_nodes = "node names, such as `n1 n2`";
     if let Some((lab_keyword, names, command)) = labs.parse_command(reader)? {
         if command.session().is_some() {
@@ -351,7 +351,7 @@ fn parse_disk(reader: &mut Reader<'_, '_>) -> ParseResult<(Vec<String>, DiskChan
 
 /// The next token, with `disk` and `node` option aliases resolved.
 fn peek_option<'t>(reader: &Reader<'_, 't>) -> &'t str {
-    alias_entry::resolve(alias_entry::HARDWARE_OPTIONS, reader.peek_text())
+    aliases::resolve(aliases::HARDWARE_OPTIONS, reader.peek_text())
 }
 
 /// Parses an option, rejecting it if the statement already set the same property.

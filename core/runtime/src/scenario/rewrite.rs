@@ -3,7 +3,7 @@
 //!
 //! Invariant: never panics, and leaves unrelated text unchanged.
 
-use super::alias_entry;
+use super::aliases;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -172,7 +172,7 @@ pub fn nemesis_faults(text: &str) -> Option<String> {
     let faults = stmt.line.tokens.iter().skip(1).take_while(|token| token.raw != ",");
     Some(
         faults
-            .map(|token| alias_entry::resolve(alias_entry::FAULTS, token.raw))
+            .map(|token| aliases::resolve(aliases::FAULTS, token.raw))
             .collect::<Vec<_>>()
             .join(" "),
     )

@@ -292,7 +292,7 @@ impl Session {
     }
 
     /// The clusters of lab `L` at the playback position.
-    pub fn all_cluster_nodes<L: Lab>(&self) -> impl Iterator<Item = ClusterView<'_, L>> {
+    pub fn lab_clusters<L: Lab>(&self) -> impl Iterator<Item = ClusterView<'_, L>> {
         let (world, nodes) = (&self.view.world, &self.view.nodes);
         self.clusters_of::<L>()
             .into_iter()

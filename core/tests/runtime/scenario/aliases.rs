@@ -1,7 +1,7 @@
 //! Legacy keyword spellings parse to the same scenario as their canonical names.
 
 use shardlab::LABS;
-use shardlab::scenario::alias_entry::{self, AliasTable};
+use shardlab::scenario::aliases::{self, AliasTable};
 use shardlab::scenario::{Command, keywords, parse, vary};
 
 /// A dump of the parsed scenario without source text or positions.
@@ -22,11 +22,11 @@ fn assert_equivalent(template: &str, alias: &str, canonical: &str) {
 #[test]
 fn aliases_parse_like_canonical_names() {
     for (table, statement) in [
-        (alias_entry::FAULTS, "nemesis $"),
-        (alias_entry::BUGS, "bug $"),
-        (alias_entry::TRIGGERS, "when $ stop\nwhen n1 $ stop"),
-        (alias_entry::INVARIANTS, "expect $"),
-        (alias_entry::METRICS, "expect $ = 0\nexpect $ = $"),
+        (aliases::FAULTS, "nemesis $"),
+        (aliases::BUGS, "bug $"),
+        (aliases::TRIGGERS, "when $ stop\nwhen n1 $ stop"),
+        (aliases::INVARIANTS, "expect $"),
+        (aliases::METRICS, "expect $ = 0\nexpect $ = $"),
     ] {
         for (alias, canonical) in table {
             assert_equivalent(&format!("raft 3 nodes\n{statement}"), alias, canonical);
@@ -36,7 +36,7 @@ fn aliases_parse_like_canonical_names() {
 
 #[test]
 fn metric_aliases_parse_as_separate_words() {
-    for (alias, canonical) in alias_entry::METRICS {
+    for (alias, canonical) in aliases::METRICS {
         assert_equivalent("raft 3 nodes\nexpect $ = 0", &alias.replace('-', " "), canonical);
     }
 }
@@ -76,13 +76,13 @@ fn legacy_option_can_be_varied() {
 fn aliases_do_not_shadow_keywords() {
     let assert_disjoint = |table: AliasTable, documented: Vec<(&str, &str)>| {
         for (keyword, _) in documented {
-            assert_eq!(alias_entry::resolve(table, keyword), keyword);
+            assert_eq!(aliases::resolve(table, keyword), keyword);
         }
     };
-    assert_disjoint(alias_entry::STATEMENTS, keywords::statement_keywords(LABS).collect());
-    assert_disjoint(alias_entry::FAULTS, keywords::NEMESIS_FAULTS.to_vec());
-    assert_disjoint(alias_entry::BUGS, LABS.bugs().collect());
-    assert_disjoint(alias_entry::TRIGGERS, keywords::events(LABS).collect());
-    assert_disjoint(alias_entry::INVARIANTS, keywords::invariants(LABS).collect());
-    assert_disjoint(alias_entry::METRICS, keywords::metrics(LABS).collect());
+    assert_disjoint(aliases::STATEMENTS, keywords::statement_keywords(LABS).collect());
+    assert_disjoint(aliases::FAULTS, keywords::NEMESIS_FAULTS.to_vec());
+    assert_disjoint(aliases::BUGS, LABS.bugs().collect());
+    assert_disjoint(aliases::TRIGGERS, keywords::events(LABS).collect());
+    assert_disjoint(aliases::INVARIANTS, keywords::invariants(LABS).collect());
+    assert_disjoint(aliases::METRICS, keywords::metrics(LABS).collect());
 }

@@ -420,7 +420,7 @@ mod dslabs {
         ));
         let configs: Vec<_> = configurations(&mut session).into_iter().map(|it| it.1).collect();
         let cluster = session
-            .all_cluster_nodes::<Process>()
+            .lab_clusters::<Process>()
             .next()
             .expect("scenario should have a sharded store");
         let last = cluster.nodes().last().and_then(|node| cluster.machine(node));
