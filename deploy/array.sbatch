@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
-# A sweep as a job array of Slurm: every task takes its part and writes one file.
+# Runs a sweep as a Slurm job array. Each task runs a subset of the seeds and writes one file.
 #
 #   sbatch deploy/array.sbatch static/scenarios/raft/raft-nemesis.lab 1..100001 parts
 #
-# When all tasks are done: `shardlab merge parts/part-*.jsonl`. It names the seeds that are missing. Tasks that
-# were killed run again by their numbers, and every seed counts once:
+# Afterwards, `shardlab merge parts/part-*.jsonl` combines the results, ignores duplicates and lists missing seeds.
+# Resubmit killed tasks by index:
 #
 #   sbatch --array=3,7 deploy/array.sbatch static/scenarios/raft/raft-nemesis.lab 1..100001 parts
 #
@@ -18,11 +18,11 @@ set -euo pipefail
 
 scenario=$1 seeds=$2 parts=$3
 
-# All tasks of the array, numbered from 0. An array of a few tasks does not know of the others.
+# Size of the full array. Set explicitly because a partial resubmission reports a smaller task count.
 export SHARDLAB_PART_COUNT=20
 
 mkdir -p "$parts"
-# The command on the path, or that of `cargo build --profile fast --package shardlab-cli`: set LAB to it. A seed that
-# fails (1) is a finding; the task has done its work.
+# Set LAB to use a binary outside PATH, e.g. from `cargo build --profile fast --package shardlab-cli`.
+# Exit code 1 reports a failing seed and does not fail the task.
 "${LAB:-shardlab}" sweep "$scenario" --seeds "$seeds" --json \
     > "$parts/part-$SLURM_ARRAY_TASK_ID.jsonl" || { code=$?; test $code -eq 1 || exit $code; }

@@ -1,4 +1,4 @@
-# A sweep as an indexed Job of Kubernetes: every pod takes its part and writes one file to a shared volume.
+# Runs a sweep as a Kubernetes Indexed Job. Each pod writes the results for its seeds to a shared volume.
 #
 #   kubectl create configmap shardlab-scenario --from-file=scenario.lab=static/scenarios/raft/raft-nemesis.lab
 #   kubectl apply --filename deploy/job.yaml
@@ -11,20 +11,20 @@ metadata:
   name: shardlab-sweep
 spec:
   completionMode: Indexed
-  # Kubernetes gives each pod its index but not the count: it stands here and, again, in the environment.
+  # Must match SHARDLAB_PART_COUNT: Kubernetes passes each pod its index but not the total.
   completions: 20
   parallelism: 10
   # A pod that is evicted or killed is replaced by one with the same index, which runs the part again.
   backoffLimit: 60
   podFailurePolicy:
     rules:
-      # Bad input: no pod would do better.
+      # Invalid input: retrying cannot help.
       - action: FailJob
         onExitCodes:
           containerName: sweep
           operator: In
           values: [2]
-      # The node went away; that is no fault of the sweep.
+      # Disruptions such as node drains do not count toward backoffLimit.
       - action: Ignore
         onPodConditions:
           - type: DisruptionTarget
@@ -40,7 +40,7 @@ spec:
               value: "20"
             - name: SEEDS
               value: 1..100001
-          # A seed that fails (1) is a finding; the pod has done its work.
+          # Exit code 1 reports a failing seed and does not fail the pod.
           command:
             - sh
             - -c
@@ -55,7 +55,7 @@ spec:
             - { name: parts, mountPath: /parts }
       securityContext:
         runAsNonRoot: true
-        # The group that the volume belongs to while a pod uses it.
+        # Makes the volume writable by the unprivileged user.
         fsGroup: 65534
       volumes:
         - name: scenario

@@ -1,7 +1,7 @@
-# A sweep as a matrix of GitHub Actions: put this file into .github/workflows/ and start it by hand.
+# Runs a sweep as a GitHub Actions matrix. Copy this file to .github/workflows/ and trigger it manually.
 #
 # GitLab (`parallel: 20`), CircleCI (`parallelism`), Buildkite (`parallelism`), Bitbucket, Semaphore and Azure
-# Pipelines tell a job its part by variables that `shardlab sweep` knows: there the command stands alone.
+# Pipelines set job index variables that `shardlab sweep` detects automatically.
 name: Sweep
 
 on:
@@ -11,7 +11,7 @@ on:
         description: The scenario file
         default: static/scenarios/raft/raft-nemesis.lab
       seeds:
-        description: Seeds from A up to, but without, B
+        description: Seed range A..B, excluding B
         default: 1..100001
 
 permissions:
@@ -22,12 +22,12 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 60
     strategy:
-      # The other parts go on when one is lost; "Re-run failed jobs" runs that one again.
+      # Keep the other jobs running if one fails; "Re-run failed jobs" retries only that one.
       fail-fast: false
       matrix:
         part: [0, 1, 2, 3, 4, 5, 6, 7, 8, 9]
     env:
-      # Actions know the part only in expressions, so they are handed over here.
+      # GitHub Actions exposes the job index and total only in expressions.
       SHARDLAB_PART_INDEX: ${{ strategy.job-index }}
       SHARDLAB_PART_COUNT: ${{ strategy.job-total }}
       SCENARIO: ${{ inputs.scenario }}
@@ -35,7 +35,7 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - run: cargo build --locked --profile fast --package shardlab-cli
-      # A seed that fails (1) is a finding; the job has done its work.
+      # Exit code 1 reports a failing seed and does not fail the job.
       - run: >-
           target/fast/shardlab sweep "$SCENARIO" --seeds "$SEEDS" --json
           > "part-$SHARDLAB_PART_INDEX.jsonl"
@@ -48,7 +48,7 @@ jobs:
 
   merge:
     needs: part
-    # Also when a part is lost: then the summary names the seeds that are missing.
+    # Run even if a job failed, so that the summary lists the missing seeds.
     if: ${{ !cancelled() }}
     runs-on: ubuntu-latest
     steps:

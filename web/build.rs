@@ -1,4 +1,5 @@
-//! The wasm splitter needs relocations to follow references between functions and data.
+//! Makes the linker keep relocations. The tool that splits the wasm module into an initial and a
+//! lazily loaded file needs them to follow references between functions and data.
 
 fn main() {
     println!("cargo::rerun-if-changed=build.rs");

@@ -1,4 +1,4 @@
-//! Fuzz input for the scenario and link parsers.
+//! Fuzz input for the parsers of scenarios and of share links, which encode a scenario in a URL.
 
 use shardlab::base::Rng;
 
@@ -110,6 +110,7 @@ impl<'a> TextFuzzer<'a> {
 
     fn random_char(&mut self) -> char {
         match self.rng.below(12) {
+            // Any 21-bit code point. The last arm yields printable ASCII.
             0 => char::from_u32(self.rng.next_u64() as u32 & 0x001f_ffff).unwrap_or('\u{fffd}'),
             1 => '\n',
             2 => ' ',

@@ -1,4 +1,5 @@
-//! Calls the oracle crate, natively or as wasm in a browser.
+//! Calls the `oracle` crate, natively or as wasm in a browser. That crate exposes the engine's
+//! checks of test vectors (known inputs and outputs) and of operation histories.
 
 use std::path::{Path, PathBuf};
 
@@ -45,6 +46,7 @@ impl OracleClient {
         Ok(failures)
     }
 
+    /// Computes the engine's answer to each test vector request.
     pub fn evaluate(&mut self, requests: &[String]) -> Result<Vec<String>, String> {
         match self {
             Self::Native => {

@@ -9,7 +9,7 @@ pub fn root() -> PathBuf {
     package.parent().unwrap_or(package).to_path_buf()
 }
 
-/// Directory for logs, pages under test and screenshots.
+/// Directory for logs, builds of the web page under test, and screenshots.
 #[must_use]
 pub fn scratch() -> PathBuf {
     target().join("lab")

@@ -164,6 +164,7 @@ impl Client {
     }
 
     /// Waits until the statement completes (true) or blocks on another client (false).
+    /// `control` is a separate connection, used to ask the server about locks.
     #[must_use]
     pub fn finishes_unblocked(&self, control: &mut Self, lines: &mut Vec<String>) -> bool {
         loop {

@@ -9,6 +9,10 @@ use crate::paths;
 use crate::static_server::StaticServer;
 use crate::webdriver::{Engine, Window};
 
+/// Narrower viewports are emulated as phones.
+const MIN_DESKTOP_WIDTH: u32 = 600;
+const PHONE_HEIGHT: u32 = 844;
+
 /// Selects the screenshots to take.
 #[derive(Debug, Clone, clap::Args)]
 pub struct ScreenshotOptions {
@@ -90,8 +94,9 @@ fn wait_for_startup(window: &Window) -> Result<(), String> {
 fn emulate_device(window: &Window, width: u32, theme: &str) -> Result<(), String> {
     let features = json!([{ "name": "prefers-color-scheme", "value": theme }]);
     window.devtools("Emulation.setEmulatedMedia", &json!({ "features": features }))?;
-    let phone = width < 600;
-    let height = if phone { 844 } else { width * 5 / 8 };
+    let phone = width < MIN_DESKTOP_WIDTH;
+    // A desktop viewport has an aspect ratio of 16:10.
+    let height = if phone { PHONE_HEIGHT } else { width * 5 / 8 };
     let scale = if phone { 2 } else { 1 };
     let metrics =
         json!({ "width": width, "height": height, "deviceScaleFactor": scale, "mobile": phone });
@@ -138,7 +143,7 @@ fn screenshot(
         return window.screenshot(file);
     }
     let length = window.run("return document.documentElement.scrollHeight", &[])?;
-    let phone = width < 600;
+    let phone = width < MIN_DESKTOP_WIDTH;
     let metrics =
         json!({ "width": width, "height": length, "deviceScaleFactor": 1, "mobile": phone });
     window.devtools("Emulation.setDeviceMetricsOverride", &metrics)?;

@@ -6,7 +6,8 @@ use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
 use shardlab::sql::Value;
 use shardlab::sql::value::Row;
 
-/// One statement and one response per line. ASCII separators delimit rows and values.
+/// One statement and one response per line. A response starts with `=` for rows or `!` for an
+/// error. ASCII separators delimit rows and values; `N` is NULL and `T` prefixes text.
 const SCRIPT: &str = r#"
 import sqlite3, sys
 connection = sqlite3.connect(":memory:")

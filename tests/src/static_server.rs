@@ -145,6 +145,7 @@ fn handle_request(mut stream: TcpStream, dist: &Path, state: &ServerState) {
     let Ok(copy) = stream.try_clone() else { return };
     let mut lines = BufReader::new(copy).lines().map_while(Result::ok);
     let request = lines.next().unwrap_or_default();
+    // Read and discard the request headers.
     for _ in lines.by_ref().take_while(|line| !line.is_empty()).take(200) {}
     let path = request.split(' ').nth(1).unwrap_or("/");
     for (control_path, offline, redeployed) in
@@ -167,6 +168,7 @@ fn handle_request(mut stream: TcpStream, dist: &Path, state: &ServerState) {
     let found = found.and_then(|file| Some((std::fs::read(&file).ok()?, file)));
     let found = found.map(|(mut body, file)| {
         if fault == Some(Fault::WrongBuild) {
+            // wasm-bindgen prefixes the names of its imports with `__wbg_`.
             body = String::from_utf8_lossy(&body).replace("__wbg_", "__old_").into_bytes();
         } else if redeployed {
             // Scripts and the import section at the start of a wasm file also name hashed files.

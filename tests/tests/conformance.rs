@@ -6,17 +6,17 @@ use harness::paths;
 
 /// The ID prefix and number of cases in each category.
 const CATEGORIES: [(&str, u32); 11] = [
-    ("EL", 8),
-    ("PV", 4),
-    ("CQ", 3),
-    ("FL", 1),
-    ("LR", 12),
-    ("FC", 4),
-    ("SN", 6),
-    ("MC", 7),
-    ("TL", 1),
-    ("RD", 5),
-    ("KV", 6),
+    ("EL", 8),  // Elections
+    ("PV", 4),  // Pre-vote
+    ("CQ", 3),  // Check quorum
+    ("FL", 1),  // etcd's ForgetLeader
+    ("LR", 12), // Log replication
+    ("FC", 4),  // Flow control
+    ("SN", 6),  // Snapshots
+    ("MC", 7),  // Membership changes
+    ("TL", 1),  // Transfer of leadership
+    ("RD", 5),  // Reads
+    ("KV", 6),  // Key-value service
 ];
 
 /// Prefix of a row that gives a reason instead of test names.

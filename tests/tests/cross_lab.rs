@@ -1,4 +1,4 @@
-//! Behaviour that involves more than one lab.
+//! Behaviour that involves more than one lab (a simulated system, such as `ring` or `raft`).
 
 use shardlab::LABS;
 use shardlab::labs::quorum::inspect::{hints, key_replicas, merkle_diffs, most_divergent_key};

@@ -1,4 +1,4 @@
-//! Fuzzes the scenario parser and the link decoder.
+//! Fuzzes the scenario parser and the decoder of share links, which embed a scenario in a URL.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread;
@@ -9,7 +9,7 @@ use shardlab::LABS;
 use shardlab::scenario::{self, decode_link, encode_link};
 use shardlab_testkit::scale;
 
-/// Total number of inputs, divided among the tests.
+/// Total number of inputs in a quick or a full run, divided among the tests.
 fn inputs() -> u64 {
     scale::count(10_000, 1_000_000)
 }

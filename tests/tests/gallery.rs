@@ -1,4 +1,6 @@
 //! Every gallery scenario meets its expectations and has a pinned, reproducible trace.
+//!
+//! `scale::step(quick, full)` is a sampling stride: one for quick test runs, one for full runs.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -62,6 +64,7 @@ fn assert_described(name: &str, session: &Session) {
         assert!(!metric.formatted.is_empty(), "{name}: {}", metric.name);
     }
     for verdict in session.verdicts() {
+        // The abbreviated reason, if any, is a suffix of the full one.
         assert!(
             verdict.short_reason.iter().all(|it| verdict.reason.ends_with(it)),
             "{name}: {verdict:?}"
@@ -141,14 +144,15 @@ fn summaries_have_question_and_answer() {
 
 /// The trace hash after computing in small slices and seeking back and forth.
 fn hash_with_seeks(text: &str) -> u64 {
+    const EVENTS_PER_SLICE: u32 = 777;
     let mut session = Session::open(LABS, text);
-    while !session.compute(777) {}
+    while !session.compute(EVENTS_PER_SLICE) {}
     let end = session.end();
     for percent in [70, 20, 90, 0, 50] {
         session.seek(Time(end.0 * percent / 100));
     }
     session.seek(end);
-    while !session.compute(777) {}
+    while !session.compute(EVENTS_PER_SLICE) {}
     session.hash()
 }
 
@@ -173,7 +177,7 @@ fn trace_is_stable_under_seeking_printing_and_reordering() {
             ("reordering statements", hash(&reorder_timed_statements(text))),
         ];
         let causes =
-            variants.iter().filter(|variant| variant.1 != expected).map(|variant| variant.0);
+            variants.iter().filter(|(_, actual)| *actual != expected).map(|(cause, _)| *cause);
         differing.push(format!("{name}: {}", causes.collect::<Vec<_>>().join(", ")));
     }
     assert!(differing.is_empty(), "the trace changed under:\n{}", differing.join("\n"));
@@ -196,8 +200,8 @@ fn reorder_timed_statements(text: &str) -> String {
         (words.next() == Some("at")).then(|| words.next().map(str::to_owned)).flatten()
     };
     let positions: Vec<usize> =
-        (0..blocks.len()).filter(|at| timestamp(&blocks[*at]).is_some()).collect();
-    let mut timed: Vec<String> = positions.iter().map(|at| blocks[*at].clone()).collect();
+        (0..blocks.len()).filter(|index| timestamp(&blocks[*index]).is_some()).collect();
+    let mut timed: Vec<String> = positions.iter().map(|index| blocks[*index].clone()).collect();
     // The sort is stable, so statements with the same timestamp keep their order.
     timed.sort_by_key(|block| Reverse(timestamp(block)));
     for (position, block) in positions.into_iter().zip(timed) {

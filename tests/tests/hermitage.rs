@@ -1,4 +1,4 @@
-//! Replays the published Hermitage listings, if they are available.
+//! Replays the SQL listings of Hermitage, Kleppmann's isolation test suite, if a checkout exists.
 
 use shardlab_testkit::report_skipped;
 

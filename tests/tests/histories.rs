@@ -5,6 +5,7 @@ use harness::oracle_client::OracleClient;
 use shardlab_testkit::report_skipped;
 
 fn assert_verdicts(histories: &[KnownHistory]) {
+    // `Native` runs the checker outside a browser. `check` yields a message for a wrong verdict.
     let failures: Vec<String> = histories
         .iter()
         .filter_map(|it| it.check(&mut OracleClient::Native).transpose())

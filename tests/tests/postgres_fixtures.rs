@@ -21,6 +21,7 @@ fn statements(text: &str) -> (String, Vec<String>) {
 /// Runs the statements in an empty schema and returns the output lines of each.
 fn query_postgres(server: &Server, statements: &[String]) -> Vec<Vec<String>> {
     let mut psql = Command::new("psql");
+    // No psqlrc, quiet, unaligned, rows only; fields separated by a space and NULL shown as `-`.
     psql.args([
         "-X", "-q", "-A", "-t", "-F", " ", "-P", "null=-", "-U", "postgres", "-d", "postgres",
     ]);

@@ -105,6 +105,7 @@ enum TrialOutcome {
     Race,
     /// Only one engine reported a serialization failure at this step.
     SerializationMismatch {
+        /// True if our engine reported the failure, and false if PostgreSQL did.
         ours: bool,
     },
 }
@@ -143,6 +144,7 @@ fn has_serial_order(engine: &Engine, remaining: &[Script], rows: &[(i64, i64)]) 
 
 struct Trial<'c> {
     clients: &'c mut [Client],
+    /// An extra connection that sets up the table and detects blocked sessions.
     control: &'c mut Client,
     engine: Engine,
     txn_ids: Vec<TransactionId>,
@@ -357,6 +359,7 @@ fn interleavings_match_postgres() {
     let mut false_positives = 0;
     for seed in seeds {
         let (outcome, aborted) = run_trial(&mut clients, &mut control, seed);
+        // PostgreSQL aborted needlessly if our engine completed the same trial without an abort.
         false_positives +=
             u32::from(outcome == TrialOutcome::SerializationMismatch { ours: false } && !aborted);
         match outcome {

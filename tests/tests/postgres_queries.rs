@@ -48,8 +48,8 @@ fn query_postgres(client: &mut Client, sql: &str) -> Vec<String> {
 
 /// Randomizes the planner options and shard keys, favouring colocation. Returns the SQL it ran.
 fn reshard(cluster: &mut Cluster, generator: &mut StatementGenerator) -> String {
-    let (join, rewrites) =
-        (generator.choose(&JoinStrategy::ALL).0, generator.choose(&["on", "off"]));
+    let (join, _) = generator.choose(&JoinStrategy::ALL);
+    let rewrites = generator.choose(&["on", "off"]);
     let mut text = format!(
         "set join_strategy = {join}; set semi_join = {rewrites}; set eager_aggregate = {rewrites};"
     );
@@ -73,12 +73,14 @@ fn random_statements_match_postgres() {
         Err(error) => return report_skipped(format!("PostgreSQL is not available ({error})")),
     };
     let mut client = Client::open(&server);
+    // Use the C locale, which orders text by bytes, and make psql print NULL as `query_cluster` does.
     client.query(
         "create database c template template0 locale 'C';\n\\c c\n\\pset null NULL\nset jit = off;",
     );
     let (mut executed, mut non_empty, mut mismatches) = (0, 0, 0);
     for seed in scale::seeds(2, 1..=6) {
         let mut generator = StatementGenerator::new(seed);
+        // Each cluster is paired with the SQL of its latest `reshard`, for failure reports.
         let mut clusters = [1, 2, 3, 5, 8].map(|shards| (cluster(shards, ""), String::new()));
         client.query("drop table if exists t1, t2, t3;");
         for sql in TABLES.map(|it| generator.setup_statements(it)).concat() {
@@ -102,6 +104,7 @@ fn random_statements_match_postgres() {
                 *settings = reshard(cluster, &mut generator);
             }
             let expected = normalize(&query_postgres(&mut client, &sql), is_ordered);
+            // PostgreSQL rejects some FULL JOIN conditions, which leaves nothing to compare.
             if expected.iter().any(|it| it.contains("FULL JOIN is only supported")) {
                 continue;
             }

@@ -1,4 +1,5 @@
-//! Compares sharded SQL with PostgreSQL on random interleavings: waits, errors, results and final rows.
+//! Compares sharded SQL with PostgreSQL on random interleavings: waits, errors, results and final
+//! rows. Probabilities passed to `bernoulli` are in millionths.
 
 use std::time::Duration;
 
@@ -41,13 +42,16 @@ enum TrialOutcome {
 }
 
 struct Trial<'c> {
+    /// PostgreSQL connections. Client `i` corresponds to session `i + 1` of `cluster`.
     clients: &'c mut [Client],
+    /// A separate PostgreSQL connection for setup and for detecting blocked clients.
     control: &'c mut Client,
     cluster: Cluster,
     transcript: Vec<String>,
 }
 
 impl Trial<'_> {
+    /// Returns `None` if PostgreSQL's response equals ours, so that the trial continues.
     fn compare(&mut self, index: usize, ours: &str) -> Option<TrialOutcome> {
         let mut output = Vec::new();
         let completed = self.clients[index].finishes_unblocked(self.control, &mut output);
@@ -103,16 +107,16 @@ fn run_trial(
         CREATE_TEST_TABLE.to_owned()
     };
     control.query(&format!("drop table if exists child; drop table if exists test; {tables}"));
-    let (shards, sharding) =
+    let (shards, (sharding_name, sharding)) =
         (rng.between(1, 5) as usize, DefaultSharding::ALL[rng.below(6) as usize]);
     let mut cluster =
-        Cluster::new(Settings { shards, default_sharding: sharding.1, ..Settings::default() });
+        Cluster::new(Settings { shards, default_sharding: sharding, ..Settings::default() });
     let tables = if seed % 5 < 2 { with_global_indexes(&tables) } else { tables };
     cluster.run(&tables).expect("tables");
     let count = rng.between(2, 3) as usize;
     let clients = &mut clients[..count];
     let mut remaining: Vec<u64> = (0..count).map(|_| rng.between(2, 7)).collect();
-    let output = vec![format!("seed {seed}, {level}, {shards} shards by {}", sharding.0)];
+    let output = vec![format!("seed {seed}, {level}, {shards} shards by {sharding_name}")];
     let mut trial = Trial { clients, control, cluster, transcript: output };
     let mut in_txn = vec![false; count];
     let mut outcome = None;
@@ -190,6 +194,7 @@ fn compare(name: &str, with_foreign_keys: bool) {
             return;
         }
     };
+    // A quick run uses 30 seeds from this range, and a full run all of them.
     let seeds = scale::seeds(30, 0..=199);
     let trials = seeds.len();
     let mut clients: Vec<Client> = (0..3).map(|_| Client::open(&server)).collect();

@@ -16,7 +16,10 @@ const KEY_SPACE: u32 = 100_000;
 fn stream() -> Vec<u64> {
     let keys = KeyGenerator::new("k{n}", KEY_SPACE, KeyDistribution::Zipf(1_200));
     let mut rng = Rng::derive(15, 3);
-    (0..STREAM_LEN).map(|_| keys.sample(OpKind::Get, &mut rng, 0, (0, 1))).collect()
+    let (write_count, client_index, client_count) = (0, 0, 1);
+    (0..STREAM_LEN)
+        .map(|_| keys.sample(OpKind::Get, &mut rng, write_count, (client_index, client_count)))
+        .collect()
 }
 
 fn hyperloglog(table: &mut String) {

@@ -67,7 +67,8 @@ fn random_queries_match_sqlite() {
                 assert_eq!(cluster.run(&statement).err(), None, "{statement}");
             }
         }
-        // Every forced plan, with indexes to look keys up in.
+        // Force each join strategy in turn, with an index on every column. Clusters 2 and 3 are
+        // those hashed over 3 and 8 shards. `reply` runs statements that must succeed.
         for (index, (strategy, _)) in JoinStrategy::ALL.iter().enumerate() {
             let mut forced = clusters[2 + index % 2].clone();
             let scope = if (seed + index as u64).is_multiple_of(2) { "global" } else { "local" };
@@ -144,14 +145,14 @@ fn global_index_maintenance_matches_sqlite() {
                 7 => format!("update t set a = {a}, b = {b} where id = {id}"),
                 8 => format!("delete from t where a in ({a}, {id})"),
                 9 => {
-                    let keys = [
+                    let sharding_rules = [
                         "hash (id)",
                         "ring (b)",
                         "range (a) at (9, 19)",
                         "reference",
                         "hash (id) using citus",
                     ];
-                    reply(&mut ours, &format!("alter table t shard by {}", keys[b as usize]));
+                    reply(&mut ours, &format!("alter table t shard by {}", sharding_rules[b as usize]));
                     "select * from t order by id".into()
                 }
                 10 => format!("select * from t where a = {a}"),

@@ -8,6 +8,7 @@ use shardlab_testkit::report_skipped;
 use shardlab_testkit_sql::{cluster, reply, rows};
 
 const ANSWERS: &str = "tests/golden/tpch.json";
+const SCALE_FACTOR: f64 = 0.01;
 
 fn recorded_results() -> Vec<Vec<String>> {
     let text =
@@ -22,7 +23,7 @@ fn recorded_tpch_results_match_duckdb() {
         return report_skipped("python3 has no duckdb");
     }
     let theirs =
-        tpch::duckdb::run_queries(&tpch::generate(0.01).expect("rows")).expect("DuckDB answers");
+        tpch::duckdb::run_queries(&tpch::generate(SCALE_FACTOR).expect("rows")).expect("DuckDB answers");
     let theirs: Vec<Vec<String>> = theirs.into_iter().map(|(_, rows)| rows).collect();
     if round_doubles(&theirs) != round_doubles(&recorded_results()) {
         let json = serde_json::to_string_pretty(&theirs).expect("strings serialize") + "\n";
@@ -44,7 +45,7 @@ fn round_doubles(answers: &[Vec<String>]) -> Vec<Vec<String>> {
 #[test]
 #[ignore = "full tier: generates TPC-H and loads it five times"]
 fn tpch_matches_recorded_results() {
-    let (answers, tables) = (recorded_results(), tpch::generate(0.01).expect("rows"));
+    let (answers, tables) = (recorded_results(), tpch::generate(SCALE_FACTOR).expect("rows"));
     assert_eq!((tpch::queries().count(), answers.len()), (22, 22));
     for (shards, key) in [
         (1, ShardKey::Order),

@@ -23,6 +23,7 @@ fn shards_of(
             &mut cluster,
             &format!("insert into t values ('{key}'); select * from t where k = '{key}'"),
         );
+        // One request and one response show that only one shard was contacted.
         assert_eq!((found.rows.len(), found.traffic.messages), (1, 2), "{key}");
         cluster
             .gateway()
@@ -47,6 +48,7 @@ fn published_keys_land_on_their_shards() {
         shards_of("vitess_reverse_bits", "int", 256, &[1, 2, 3, 4]),
         [0x80, 0x40, 0xc0, 0x20]
     );
+    // Vitess divides the top byte among seven shards; each pair of keys straddles a boundary.
     let boundary_keys = [0x23_i64, 0x24, 0x48, 0x49, 0xda, 0xdb].map(|it| it << 56);
     assert_eq!(shards_of("vitess_numeric", "bigint", 7, &boundary_keys), [0, 1, 1, 2, 5, 6]);
     let rule = ShardingRule::Vendor(VendorHash::VitessHash, Type::BigInt);
@@ -61,6 +63,7 @@ fn hashing_matches_postgres() {
         Err(error) => return report_skipped(format!("PostgreSQL is not available ({error})")),
     };
     let (mut client, mut rng) = (Client::open(&server), Rng::derive(16, 7));
+    // Each type with the SQL expression that computes its 32-bit hash.
     let sql_types = [
         ("int", "hashint4(k)"),
         ("bigint", "hashint8(k)"),

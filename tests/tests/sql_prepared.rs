@@ -11,14 +11,15 @@ use shardlab_testkit_sql::{cluster, rows};
 const TABLE: &str =
     "create table t (id int primary key, n int); insert into t values (1, 0), (2, 0), (3, 0)";
 
-/// Steps have the form `session statement > result`. `?` polls a blocked statement and `!` expects
-/// an error.
+/// Steps have the form `session statement > result`. The statement `?` polls a blocked statement.
+/// The result `!` means an error, and `waits` that the statement blocks. `SUM`, `SET` and `BEGIN`
+/// in upper case are abbreviations; see `expand_macros`.
 const SCRIPTS: [&str; 7] = [
     "1 begin; 1 update t set n = 1; 1 prepare transaction 'a'; 1 SUM > 0; 2 update t set n = n + 1 > waits; 1 rollback;
     2 ? > waits; 3 commit prepared 'a'; 2 ?; 1 SUM > 6; 1 commit prepared 'a' > !",
     "1 begin; 1 delete from t; 1 prepare transaction 'a'; 2 begin; 2 insert into t values (4, 4); 2 prepare transaction 'a' > !;
     2 begin; 2 commit prepared 'a' > !; 2 prepare transaction 'b'; 2 commit prepared 'b' > !; 2 rollback prepared 'a'; 1 SUM > 0",
-    // Write skew: the one that is prepared wins.
+    // Write skew: the transaction that is prepared wins.
     "1 BEGIN; 2 BEGIN; 1 SUM > 0; 2 SUM > 0; 1 SET 1; 2 SET 2; 1 prepare transaction 'a'; 2 commit > !; 2 commit prepared 'a';
     1 SUM > 1",
     // The first snapshot turns out to be safe.
@@ -50,9 +51,11 @@ fn execute(cluster: &mut Cluster, session: usize, sql: &str) -> String {
         })
     };
     if sql == "?" {
-        return cluster.resume_next().map_or("waits".into(), |it| format_reply(it.1));
+        return cluster.resume_next().map_or("waits".into(), |(_, reply)| format_reply(reply));
     }
-    match cluster.start(session as u32, &parse(sql, Dialect::Postgres).expect(sql)[0].0) {
+    let statements = parse(sql, Dialect::Postgres).expect(sql);
+    let (statement, ..) = &statements[0];
+    match cluster.start(session as u32, statement) {
         Progress::Done(reply) => format_reply(reply),
         Progress::Blocked => "waits".into(),
     }
@@ -80,6 +83,7 @@ fn scripts_match_postgres() {
         Ok(server) => server,
         Err(error) => return report_skipped(format!("PostgreSQL is not available ({error})")),
     };
+    // Client 0 creates the table and watches for waits; the others are the scripts' sessions.
     let mut clients = [(); 4].map(|()| Client::open(&server));
     for script in SCRIPTS {
         clients[0].query(&format!("drop table if exists t; {TABLE};"));
@@ -145,6 +149,7 @@ fn prepared_transactions_always_commit_without_cycles() {
                 remaining[index] = vec!["rollback"];
             }
         }
+        // Each transaction sets one row to 1, so the sum is the number of commits.
         let committed = rows(&mut cluster, "select sum(n) from t");
         assert!(
             committed != ["0"] && (zeros < 3 || committed != ["3"]),

@@ -12,6 +12,7 @@ fn workload_config(name: WorkloadKind, scale: u64, transactions: u64) -> Workloa
         shards: 3,
         scale,
         transactions,
+        // TPC-C's percentages of order lines and payments that involve another warehouse.
         remote_lines: 1,
         remote_payments: 15,
         seed: 1,
@@ -36,9 +37,11 @@ fn workloads_pass_their_consistency_checks() {
 /// Runs every workload, and compares each result with PostgreSQL's if there is a client.
 fn run_all(mut client: Option<Client>) {
     for name in WorkloadKind::value_variants() {
+        // The YCSB workloads each create `usertable`.
         client.iter_mut().for_each(|it| drop(it.query("drop table if exists usertable;")));
         let costs = run(&workload_config(*name, 2, 100), &mut |sql, rows| {
             let Some(client) = &mut client else { return };
+            // PostgreSQL has no SHARD BY clause, so end the CREATE TABLE statement in its place.
             let unsharded: Vec<&str> =
                 sql.lines().map(|it| if it.starts_with("  shard by") { ";" } else { it }).collect();
             let ours: Vec<String> = rows.iter().map(|it| it.join("|")).collect();
@@ -64,6 +67,8 @@ fn tpcc_cross_shard_rates_are_as_specified() {
             "payment" => 11..20,
             _ => 0..1,
         };
+        // `distributed` counts transactions that committed on several shards, and `scatters` counts
+        // statements that read from all shards.
         assert!(
             expected.contains(&(100 * cost.distributed / cost.count)) && cost.scatters == 0,
             "{kind}: {cost:?}"

@@ -31,7 +31,7 @@ fn main() -> std::io::Result<()> {
         let word_count = |text: &str| text.split_whitespace().count();
         let captions = text.lines().filter_map(|line| line.split_once("caption \""));
         let caption_seconds = captions
-            .map(|line| word_count(line.1) / WORDS_PER_SECOND + SECONDS_PER_CAPTION)
+            .map(|(_, caption)| word_count(caption) / WORDS_PER_SECOND + SECONDS_PER_CAPTION)
             .sum::<usize>();
         let seconds = PLAYBACK_SECONDS + word_count(summary) / WORDS_PER_SECOND + caption_seconds;
         // Writing to a string cannot fail.

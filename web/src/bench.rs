@@ -9,7 +9,8 @@ use crate::labs::{engines, loaded};
 #[wasm_bindgen]
 #[must_use]
 pub fn bench_kernel(nodes: u32, events: u32) -> f64 {
-    benchmark::ping(nodes, u64::from(events)).0 as f64
+    let (event_count, _trace_hash) = benchmark::ping(nodes, u64::from(events));
+    event_count as f64
 }
 
 /// Runs a scenario for at least `events` events. Returns the actual number.
@@ -23,18 +24,21 @@ pub fn bench_session(text: &str, events: u32) -> f64 {
 #[wasm_bindgen]
 #[must_use]
 pub fn bench_sql(rounds: u32) -> Vec<f64> {
+    // Calls `time_sql` below through the entry points of the lazily loaded labs.
     (loaded().time_sql)(rounds)
 }
 
 pub(crate) fn time_sql(rounds: u32) -> Vec<f64> {
+    const SHARDS: usize = 1;
     const QUERY_COUNT: usize = 4;
     let clock = web_sys::window().and_then(|window| window.performance());
     let now = || clock.as_ref().map_or(0.0, web_sys::Performance::now);
     let (mut orders, mut best_ms) =
-        (shardlab::sql::benchmark::OrdersBenchmark::new(1), vec![f64::MAX; QUERY_COUNT]);
+        (shardlab::sql::benchmark::OrdersBenchmark::new(SHARDS), vec![f64::MAX; QUERY_COUNT]);
     for iteration in 0..QUERY_COUNT * rounds as usize {
         let started_ms = now();
-        if orders.run_query(iteration % QUERY_COUNT) {
+        let has_rows = orders.run_query(iteration % QUERY_COUNT);
+        if has_rows {
             best_ms[iteration % QUERY_COUNT] =
                 best_ms[iteration % QUERY_COUNT].min(now() - started_ms);
         }
@@ -48,6 +52,7 @@ pub(crate) fn time_sql(rounds: u32) -> Vec<f64> {
 #[must_use]
 pub fn bench_seek(text: &str, events: u32, fractions: &[f64]) -> Vec<f64> {
     let mut session = benchmark::run_events(engines(), text, events);
+    // The memory size is filled in after the seeks.
     let mut result = vec![f64::from(session.event_count()), 0.0];
     let clock = web_sys::window().and_then(|window| window.performance());
     let now = || clock.as_ref().map_or(0.0, web_sys::Performance::now);

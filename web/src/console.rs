@@ -1,4 +1,6 @@
 //! The JavaScript API of the page, available as `shardlab` in the browser console.
+//!
+//! `engines()` is the registry of the labs (simulated systems) that the page has loaded.
 
 use wasm_bindgen::prelude::*;
 

@@ -1,7 +1,8 @@
 //! The lab registry, loaded after the start page is running.
 //!
-//! The splitter moves all code that is reachable only from `entry_points` into a second wasm file. Naming
-//! `shardlab::LABS` or a lab anywhere else pulls it back into the first download.
+//! A lab is the simulation and the views of one kind of system. The build's wasm splitter moves all
+//! code that is reachable only from `entry_points` into a second wasm file. Naming `shardlab::LABS`
+//! or a lab anywhere else pulls it back into the first download.
 
 use std::pin::Pin;
 use std::sync::LazyLock;
@@ -16,7 +17,7 @@ use wasm_bindgen::prelude::*;
 pub(crate) static START_PAGE: Labs =
     Labs { engines: Registry::new(&[&shardlab::labs::ring::LAB]), views: &[&shardlab_ui_ring::UI] };
 
-/// All labs. Stage layers and panels appear in the order of `views`.
+/// All labs. Their drawing layers and panels appear in the order of `views`.
 pub static LABS: Labs = Labs {
     engines: shardlab::LABS,
     views: &[
@@ -37,6 +38,7 @@ pub static LABS: Labs = Labs {
 pub(crate) struct EntryPoints {
     pub(crate) labs: &'static Labs,
     pub(crate) run_job: fn(Request) -> Pin<Box<dyn Future<Output = ()>>>,
+    /// Runs the SQL benchmark for this many rounds and returns its timings.
     pub(crate) time_sql: fn(u32) -> Vec<f64>,
 }
 

@@ -21,12 +21,14 @@ pub fn start() {
     }));
     shardlab_ui::executor::init();
     mount_to_body(Page);
+    // `#shell` is the static start page.
     if let Some(shell) = document().get_element_by_id("shell") {
         shell.remove();
     }
 }
 
-/// The application. A lab link shows the loader's status line until [`labs::load_labs`] completes.
+/// The application. If the URL opens a lab, the page shows the loader's status line until
+/// [`labs::load_labs`] completes.
 #[component]
 pub fn Page() -> impl IntoView {
     let all_labs = Signal::derive(|| Some(labs::LOADED.get()?.labs));

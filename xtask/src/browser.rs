@@ -161,6 +161,8 @@ fn download_chrome() -> Result<()> {
     Ok(())
 }
 
+/// Finds `MiniBrowser`, the browser that ships with WebKitGTK.
+
 fn find_mini_browser() -> Option<PathBuf> {
     let dirs = [&format!("/usr/lib/{ARCH}-linux-gnu"), "/usr/lib", "/usr/libexec"];
     let in_dirs = |version| dirs.map(|dir| format!("{dir}/{version}/MiniBrowser"));

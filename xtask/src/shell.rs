@@ -1,4 +1,4 @@
-//! Workspace paths, file operations and subprocesses, with errors that name their subject.
+//! Workspace paths, file operations and subprocesses, with errors that name the file or command.
 
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};

@@ -1,4 +1,7 @@
-//! Test vectors for hash functions and partitioner tokens.
+//! Computes hashes and partitioner tokens for comparison with published test vectors.
+//!
+//! A `TestVector` wraps one JSON case of a vector file. Each function returns our values for the
+//! fields that the case may specify.
 
 use serde_json::{Value, json};
 use shardlab::base::hash::{
@@ -36,7 +39,8 @@ pub(crate) fn murmur3(vector: &TestVector<'_>) -> Result<ComputedFields, VectorE
     Ok(vec![computed_field("h1", format!("{h1:016x}")), computed_field("h2", format!("{h2:016x}"))])
 }
 
-/// A Cassandra token, from the Murmur3 partitioner unless the file indicates the random (MD5) one.
+/// A Cassandra token, from the Murmur3 partitioner unless the file indicates the random (MD5) one:
+/// by naming MD5 in its `rule`, or by giving its vectors a `key` field.
 pub(crate) fn token(
     header: &Value,
     vector: &TestVector<'_>,
@@ -47,6 +51,7 @@ pub(crate) fn token(
     if !is_murmur && (rule.contains("md5") || vector.0.get("key").is_some()) {
         return Ok(vec![computed_field("token", random_partitioner_token(&key).to_string())]);
     }
+    // Cassandra sign-extends the bytes after the last whole block, unlike standard Murmur3.
     let raw = murmur(&key, 0, TailMode::Signed).0 as i64;
     let standard = murmur(&key, 0, TailMode::Unsigned).0 as i64;
     Ok(vec![

@@ -63,6 +63,7 @@ pub(crate) fn check_history(
         "places": states,
     });
     if verdict == Verdict::Unknown {
+        // Partitions are groups of keys checked independently. Count those with no linearization.
         report["undecided"] =
             json!(checker.partitions().iter().filter(|it| it.order.is_empty()).count());
     }

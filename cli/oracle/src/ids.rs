@@ -1,4 +1,8 @@
 //! Test vectors for unique IDs: decoding, re-encoding, monotonic increment and rejection.
+//!
+//! `vector.0` is the vector's JSON object. These functions compute field values, and the caller
+//! compares those that the vector also has. Vectors come from third parties, so one field may have
+//! several names; a numeric suffix, as in `sequence12`, is the field's width.
 
 use serde_json::{Value, json};
 use shardlab::base::Rng;
@@ -21,6 +25,7 @@ pub(crate) fn evaluate(vector: &TestVector<'_>) -> Result<ComputedFields, Vector
     if let Some(field) =
         ["prefix", "time_prefix", "time_prefix10"].iter().find(|it| vector.0.get(**it).is_some())
     {
+        // A ULID's timestamp lies above 80 random bits and fills the first 10 of its 26 characters.
         let text = ulid::encode(u128::from(vector.number("unix_ts_ms")?) << 80);
         return Ok(vec![((*field).to_owned(), json!(&text[..10]))]);
     }
@@ -92,6 +97,7 @@ fn check_successor(vector: &TestVector<'_>, kind: &str) -> Result<ComputedFields
     };
     let mut fields = vec![("next".to_owned(), actual)];
     if next.is_err() && vector.0.get("next").is_none() {
+        // The vector expects overflow by omitting `next`. Echo `prev` so that one field matches.
         fields = vec![("prev".to_owned(), vector.0["prev"].clone())];
     }
     Ok(fields)
@@ -141,8 +147,10 @@ fn decoded_fields(
         ("unix_ts_ms".to_owned(), json!(timestamp_ms)),
         ("ms_since_epoch".to_owned(), json!(parts.time)),
         ("bytes_hex".to_owned(), json!(encode_hex(&id.to_be_bytes()))),
+        // UUIDv7 splits its random bits into 12 and 62.
         ("rand_a".to_owned(), json!(format!("{:03x}", parts.random >> 62))),
         ("rand_b".to_owned(), json!(format!("{:016x}", parts.random as u64 & ((1 << 62) - 1)))),
+        // Snowflake and Discord split the node ID into two 5-bit halves.
         ("dc_or_worker5".to_owned(), json!(parts.node >> 5)),
         ("worker_or_process5".to_owned(), json!(parts.node & 31)),
         ("machine10".to_owned(), json!(parts.node)),
@@ -181,6 +189,7 @@ fn check_dates(vector: &TestVector<'_>, timestamp_ms: u64, fields: &mut Computed
     for (field, expected) in vector.0.as_object().into_iter().flatten() {
         let Some(expected) = expected.as_str() else { continue };
         let bytes = expected.as_bytes();
+        // Recognize the shape `YYYY-MM-DDThh:mm:ss`.
         if bytes.len() >= 19 && bytes[4] == b'-' && bytes[10] == b'T' && bytes[13] == b':' {
             let digits = expected.trim_end_matches('Z');
             let matches = actual.starts_with(digits);

@@ -69,10 +69,12 @@ fn normalize(value: &Value) -> String {
 }
 
 fn evaluate(header: &Value, vector: &TestVector<'_>) -> Result<ComputedFields, VectorError> {
+    // A request without a vector checks the checksums in the file's header.
     if vector.0.is_null() {
         return hash::header_checksums(header);
     }
     let has = |field: &str| vector.0.get(field).is_some();
+    // Vectors do not name their algorithm uniformly, so recognize each by a characteristic field.
     match () {
         () if has("kind") => ids::evaluate(vector),
         () if has("root") => hash::merkle(vector),

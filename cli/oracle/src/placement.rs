@@ -1,4 +1,7 @@
 //! Test vectors for ketama, jump hash, Maglev and Redis Cluster slots.
+//!
+//! A `TestVector` wraps a JSON object of inputs and expected outputs. Each function recomputes the
+//! outputs and returns them under the vector's field names, for comparison.
 
 use std::collections::BTreeMap;
 

@@ -43,6 +43,7 @@ impl ElleReport {
     pub(crate) fn render(&self, explain: bool) -> String {
         let Self { name, transactions, analysis } = self;
         let (weakest, stronger) = analysis.violated_levels();
+        // `LEVELS` lists the isolation levels from weakest to strongest.
         let strongest = LEVELS.iter().rev().find(|level| analysis.allows(level));
         let mut text = match (weakest.is_empty(), strongest) {
             _ if analysis.hit_work_limit => format!("{name}: unknown (search budget exhausted)\n"),
@@ -80,6 +81,7 @@ impl ElleReport {
     pub(super) fn json(&self) -> serde_json::Value {
         let (not, also_not) = self.analysis.violated_levels();
         let anomalies = self.analysis.anomalies.iter().map(|anomaly| {
+            // Report transactions by their 1-based position in the history.
             let cycle: Vec<u32> = anomaly.cycle.iter().map(|edge| edge.from + 1).collect();
             let edges = anomaly
                 .cycle

@@ -15,7 +15,8 @@ pub struct LinearizabilityReport {
 }
 
 impl LinearizabilityReport {
-    /// Parses the JSON from `oracle::check_history`; the oracle's `history` module lists its keys.
+    /// Parses the JSON that the linearizability checker returns from `oracle::check_history`. The
+    /// oracle crate's `history` module lists its keys.
     pub fn parse(file: &str, output: &str) -> Result<Self, CheckError> {
         let mut json: Value = serde_json::from_str(output)
             .map_err(|source| CheckError::InvalidVerdict { file: file.into(), source })?;
@@ -55,6 +56,7 @@ impl LinearizabilityReport {
         for operation in self.json["smallest"].as_array().into_iter().flatten().filter(|_| explain)
         {
             let field = |name: &str| operation[name].as_str().unwrap_or_default();
+            // The positions of the operation's call and return in the history file.
             let lines = format!("{}..{}", operation["called"], operation["returned"]);
             let _ = writeln!(text, "    {lines:>14}  {:<8} {}", field("client"), field("told"));
         }

@@ -1,4 +1,6 @@
 //! `shardlab check`: checks recorded histories for linearizability or isolation.
+//!
+//! The `oracle` crate wraps our linearizability checker and returns its verdicts as JSON.
 
 pub mod elle;
 mod linearizability;

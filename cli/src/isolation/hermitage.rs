@@ -1,7 +1,7 @@
 //! Compares our model of each DBMS with the results published by Hermitage.
 //!
-//! The anomaly matrix in its `README.md` is compared cell by cell, and the listings of each DBMS
-//! statement by statement.
+//! The anomaly matrix in its `README.md` is compared cell by cell. Its listings, the annotated SQL
+//! transcripts in one Markdown file per DBMS, are compared statement by statement.
 
 use std::path::Path;
 
@@ -70,6 +70,7 @@ fn print_matrix(readme: &str, differences: &mut Vec<Difference>) -> Result<(), I
         let mut line = vec![dbms.keyword().to_owned(), (*keyword).to_owned()];
         for (column, anomaly) in ANOMALIES.into_iter().enumerate() {
             let name = format!("{} {keyword} {anomaly}", dbms.keyword());
+            // Holds our model's result (`prevented`) and our copy of Hermitage's (`published`).
             let actual = cell(*level, column, run_scenario)
                 .ok_or_else(|| IsolationError::InvalidCase(name.clone()))?;
             let expected = expected.get(column).map(String::as_str);

@@ -1,4 +1,7 @@
 //! Hermitage listings: SQL statements annotated with their session and observed behavior.
+//!
+//! Hermitage is Martin Kleppmann's isolation test suite. Its table `test (id, value)` maps to
+//! scenario keys: the row with ID 1 is `k1`.
 
 use shardlab::isolation::IsolationLevel;
 use shardlab::labs::transactions::hermitage::{known_difference, scenario};
@@ -120,6 +123,7 @@ fn split_line(line: &str) -> Option<(String, &str, &str)> {
         return Some((format!("t{}", session_index.parse::<u8>().ok()? + 1), sql, comment));
     }
     let (sql, comment) = line.split_once("-- ")?;
+    // `either` marks a statement that any session may run; it gets a session of its own.
     let session = words(comment).next().filter(|it| is_session(it) || *it == "either")?;
     Some((session.to_owned(), sql, comment))
 }
@@ -141,6 +145,7 @@ pub(super) fn parse_listings(
         || Listing { level: dbms.default_level(), lines: Vec::new(), in_transaction: Vec::new() };
     let (mut listings, mut listing) = (Vec::new(), new_listing());
     for (line_number, line) in (1..).zip(text.to_lowercase().lines()) {
+        // A listing ends with its code block, or with its `case` branch in the shell script.
         if matches!(line.trim(), "```" | ";;") {
             listings.push(std::mem::replace(&mut listing, new_listing()));
         }
@@ -201,12 +206,16 @@ impl Listing {
                 continue;
             };
             match words[index..] {
+                // "PostgreSQL BLOCKS but YugabyteDB ..." describes another product's behavior.
                 ["blocks", "but", ..] => {}
                 ["blocks", ..] => line.waits = true,
+                // `ora` is the prefix of Oracle's error codes.
                 ["error" | "ora" | "deadlocked", ..] | ["aborted", "due", ..] => line.fails = true,
+                // "delete anything" is part of "doesn't delete anything".
                 ["returns", "nothing", ..] | ["delete", "anything", ..] => {
                     line.rows = Some(Vec::new());
                 }
+                // The "newly inserted" row of the listings is (3, 30).
                 ["newly", "inserted", ..] => line.rows = Some(vec!["k3 = 30".to_owned()]),
                 [key, "=>", value, ..] => {
                     line.rows.get_or_insert_default().push(format!("k{key} = {value}"));

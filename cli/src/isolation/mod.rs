@@ -1,4 +1,7 @@
 //! `shardlab isolation`: replays PostgreSQL's isolation tests and Hermitage.
+//!
+//! A PostgreSQL spec defines sessions whose steps are `(name, SQL)` pairs. A *permutation* is one
+//! interleaving of those steps. A *listing* is a Hermitage test's SQL transcript.
 
 pub mod hermitage;
 pub mod listing;
@@ -178,10 +181,17 @@ fn is_serialization_failure(outcome: &StepOutcome) -> bool {
     )
 }
 
+/// The step that a session is executing.
+#[derive(Default)]
+struct PendingStep {
+    name: String,
+    remaining_statements: Vec<String>,
+}
+
 struct PermutationRunner {
     cluster: Cluster,
-    /// Per session: the current step's name and its remaining statements.
-    pending: Vec<(String, Vec<String>)>,
+    /// By session index. The cluster's session IDs are these indexes plus one.
+    pending: Vec<PendingStep>,
     /// Step names and their outcomes, in the order observed.
     events: Vec<(String, StepOutcome)>,
     /// Names of the steps started so far.
@@ -284,9 +294,9 @@ impl PermutationRunner {
             self.cluster.run(text).map_err(Unsupported::Sql)?;
         }
         for (index, session) in spec.sessions.iter().enumerate() {
-            self.pending.push((String::new(), Vec::new()));
+            self.pending.push(PendingStep::default());
             if let Some(setup) = &session.setup {
-                self.pending[index].1 = statements(setup)?;
+                self.pending[index].remaining_statements = statements(setup)?;
                 self.resume(index, None)?;
             }
         }
@@ -302,7 +312,7 @@ impl PermutationRunner {
                 return Ok(Some(format!("cannot start {name}: its session is blocked")));
             }
             self.started.push(name.clone());
-            self.pending[index] = (name.clone(), statements(&sql)?);
+            self.pending[index] = PendingStep { name: name.clone(), remaining_statements: statements(&sql)? };
             self.resume(index, None)?;
             while let Some((session, reply)) = self.cluster.resume_next() {
                 self.resume(session as usize - 1, Some(reply))?;
@@ -317,13 +327,13 @@ impl PermutationRunner {
         index: usize,
         mut reply: Option<Result<Reply, SqlError>>,
     ) -> Result<(), Unsupported> {
-        let name = self.pending[index].0.clone();
+        let name = self.pending[index].name.clone();
         loop {
             let result = match reply.take() {
                 Some(reply) => reply,
-                None if self.pending[index].1.is_empty() => return Ok(()),
+                None if self.pending[index].remaining_statements.is_empty() => return Ok(()),
                 None => {
-                    let text = self.pending[index].1.remove(0);
+                    let text = self.pending[index].remaining_statements.remove(0);
                     let parsed = parse(&text, Dialect::Postgres).map_err(Unsupported::Sql)?;
                     let Some((statement, _)) = parsed.first() else { continue };
                     match self.cluster.start(index as u32 + 1, statement) {
@@ -338,9 +348,9 @@ impl PermutationRunner {
             let outcome = classify_reply(result)?;
             let failed = matches!(outcome, StepOutcome::Failed(_));
             // A multi-statement step reports only its last result.
-            if failed || self.pending[index].1.is_empty() {
+            if failed || self.pending[index].remaining_statements.is_empty() {
                 self.events.push((name, outcome));
-                self.pending[index].1.clear();
+                self.pending[index].remaining_statements.clear();
                 return Ok(());
             }
         }

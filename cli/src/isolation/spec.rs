@@ -74,9 +74,10 @@ pub fn parse_spec(text: &str) -> Result<IsolationSpec, SpecError> {
                 }
                 rest = tail;
             }
-            "teardown" => rest = parse_block(rest)?.1,
+            "teardown" => (_, rest) = parse_block(rest)?,
             "session" => {
-                rest = self::next_token(skip_trivia(rest)).1;
+                // Skip the session's name.
+                (_, rest) = next_token(skip_trivia(rest));
                 spec.sessions.push(SpecSession::default());
             }
             "step" => {
@@ -144,8 +145,10 @@ pub fn parse_expected(text: &str, spec: &IsolationSpec) -> Vec<Permutation> {
             rest.strip_prefix("step ").or_else(|| Some(rest.split_once("\nstep ")?.1))
         {
             let Some((name, output)) = step_text.split_once(": ") else { break };
-            let sql = spec.sessions.iter().flat_map(|it| &it.steps).find(|it| it.0 == name);
-            let sql = sql.map_or("", |it| it.1.as_str());
+            // The output starts with an echo of the step's SQL.
+            let mut spec_steps = spec.sessions.iter().flat_map(|session| &session.steps);
+            let step = spec_steps.find(|(step_name, _)| step_name == name);
+            let sql = step.map_or("", |(_, sql)| sql.as_str());
             let output = output.strip_prefix(sql).unwrap_or(output);
             let end = output.find("\nstep ").unwrap_or(output.len());
             events.push((name.to_owned(), parse_outcome(&output[..end])));
@@ -167,6 +170,7 @@ fn parse_outcome(output: &str) -> StepOutcome {
     let is_separator =
         |line: &&str| line.starts_with('-') && line.chars().all(|it| it == '-' || it == '+');
     let Some(separator) = lines.iter().position(is_separator) else { return StepOutcome::Done };
+        // A footer such as "(1 row)" ends the table.
     let rows = lines[separator + 1..].iter().take_while(|line| !line.starts_with('('));
     let cells = |line: &&str| line.split('|').map(|cell| normalize_cell(cell.trim())).collect();
     StepOutcome::Rows(rows.map(cells).collect())

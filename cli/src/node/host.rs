@@ -1,4 +1,7 @@
 //! Runs the engine's state machines in an OS process, in real time.
+//!
+//! A `Service` is the store being run: a Raft group or a sharded store. Its `Process` is the type
+//! of its state machines, not an OS process.
 
 use std::collections::BTreeMap;
 use std::sync::OnceLock;

@@ -1,8 +1,8 @@
 //! `shardlab node`: a Maelstrom node on standard input and output, running the same state machines
 //! as the simulator.
 //!
-//! Each request goes to a local client machine, which finds the leader and retries with the same
-//! sequence number until it times out. Unknown outcomes map to indefinite errors.
+//! Each request goes to a local client state machine, which finds the leader and retries with the
+//! same sequence number until it times out. Unknown outcomes map to indefinite errors.
 //!
 //! With `--shards` the protocol is extended: sending `{"type": "move", "shard": 3, "group": 1}`
 //! with one `msg_id` to all nodes migrates a shard, and the sender receives a `moved` message for
@@ -64,7 +64,8 @@ pub struct NodeArgs {
     strategy: String,
 }
 
-/// Client IDs of node `i` start at `(i + 1) * CLIENT_ID_STRIDE`.
+/// A Maelstrom node hosts several state machines, each with a `NodeId`. On node `i`, the server is
+/// `i`, a shard controller is `MAX_NODES + i`, and clients start at `(i + 1) * CLIENT_ID_STRIDE`.
 const CLIENT_ID_STRIDE: u32 = 1_000;
 
 /// Maelstrom error codes. Only `TIMEOUT` is indefinite.
@@ -75,7 +76,7 @@ const MALFORMED: u64 = 12;
 const KEY_DOES_NOT_EXIST: u64 = 20;
 const PRECONDITION_FAILED: u64 = 22;
 
-/// Runs until standard input ends.
+/// Runs until standard input ends, then returns `true` for a successful exit status.
 pub fn node(args: &NodeArgs) -> Result<bool, NodeError> {
     if let Some(shards) = args.shards {
         let Some((strategy, ..)) =
@@ -227,7 +228,8 @@ impl<S: Service> MaelstromNode<S> {
             return self.reply_error(from, msg_id, NOT_SUPPORTED, "move requires --shards");
         };
         self.move_subscriber = Some(from.to_owned());
-        self.host.request(NodeId(MAX_NODES + self.node_index()), request);
+        let local_controller = NodeId(MAX_NODES + self.node_index());
+        self.host.request(local_controller, request);
     }
 
     /// Submits operations as one atomic request.

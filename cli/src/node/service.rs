@@ -20,7 +20,8 @@ use shardlab::machine::Machine;
 use shardlab::raft::host::GroupId;
 use shardlab::raft::{self, Membership};
 
-/// Process `i` hosts the servers whose ID is `i` modulo this value.
+/// Process `i` hosts the servers whose ID is `i` modulo this value: storage node `i` and, in a
+/// sharded store, possibly controller `MAX_NODES + i`.
 pub(super) const MAX_NODES: u32 = 500;
 
 /// Per-attempt and overall timeouts.
@@ -29,6 +30,7 @@ const CLIENT_TIMEOUTS: (Duration, Duration) = (Duration::millis(250), Duration::
 type Config<S> = <<S as Service>::Process as Machine>::Config;
 type Request<S> = <<S as Service>::Process as Machine>::Request;
 
+/// Adapts a lab's state machine, `Process`, to run in operating system processes.
 pub(super) trait Service {
     type TraceEvent;
     type Process: Machine<
@@ -102,7 +104,8 @@ impl Service for Replicated {
     }
 
     fn request(ops: Vec<Op>) -> Option<replicated::Request> {
-        Some(replicated::Request::Batch(ops.into(), None))
+        let read_mode_override = None;
+        Some(replicated::Request::Batch(ops.into(), read_mode_override))
     }
 }
 
@@ -146,7 +149,7 @@ impl Service for Sharded {
 
     fn client_config(&self, node_count: u32) -> shards::Config {
         use shards::router::{ClientConfig, RouterConfig};
-        let ClusterLayout { initial_config, controllers, .. } = self.layout(node_count).1;
+        let (_, ClusterLayout { initial_config, controllers, .. }) = self.layout(node_count);
         let router_config = RouterConfig {
             controllers,
             initial_config: initial_config,
@@ -164,6 +167,7 @@ impl Service for Sharded {
 
     fn move_request(&self, command_id: u64, shard: u64, group: u64) -> Option<shards::Request> {
         let shard = ShardId((shard % u64::from(self.0.shards)) as u16);
+        // Group 0 is the controller.
         let group = GroupId((group % u64::from(self.0.groups)) as u32 + 1);
         Some(shards::Request::Controller {
             id: command_id,

@@ -24,6 +24,7 @@ pub(super) fn parse_ops(txn: &Json) -> Option<Vec<Op>> {
     txn.as_array()?.iter().map(parse_op).collect()
 }
 
+/// Writes each read's result into the value slot of its `[function, key, value]` operation.
 pub(super) fn fill_reads(mut txn: Json, outcomes: &[Outcome]) -> Json {
     for (micro_op, outcome) in txn.as_array_mut().into_iter().flatten().zip(outcomes) {
         if let Outcome::Found(item) = outcome {

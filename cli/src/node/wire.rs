@@ -10,7 +10,7 @@ use serde::de::DeserializeOwned;
 use serde_json::Value as Json;
 
 pub(super) fn encode(message: &impl Serialize) -> Json {
-    let bytes = postcard::to_allocvec(message).expect("only trace labels fail to serialize");
+    let bytes = postcard::to_allocvec(message).expect("only the message summaries in traces fail to serialize");
     STANDARD.encode(bytes).into()
 }
 
@@ -26,8 +26,8 @@ pub(super) fn decode<M: DeserializeOwned>(json: &Json) -> Option<M> {
 /// Far more than any real message needs, and far less than a thread has.
 const MAX_STACK_BYTES: usize = 256 * 1024;
 
-/// Input that fails before the decoder overflows the stack. Controller commands are recursive, and
-/// postcard has no depth limit.
+/// Input that fails before the decoder overflows the stack. The command type of the sharded store's
+/// controller is recursive, and postcard has no depth limit.
 struct StackLimited<'de> {
     bytes: Slice<'de>,
     stack_base: usize,
@@ -110,7 +110,8 @@ mod tests {
         let script = Script::new(scenario, Default::default(), Default::default());
         let mut timeline = Timeline::new(&script);
         let (mut kinds, mut next_unchecked_seq) = (BTreeSet::new(), 0);
-        // Inspect in-flight messages, because the trace keeps only labels.
+        // Inspect in-flight messages after each event, because the trace may keep only summaries.
+        // The frontier is the simulation at the latest computed event.
         while !timeline.extend(&script, 1) {
             let world = &timeline.frontier().world;
             for (_, message) in
@@ -160,6 +161,7 @@ mod tests {
         struct Nested {
             _inner: Option<Box<Self>>,
         }
+        // Postcard encodes `Some` as 1 and `None` as 0.
 
         let nested = |depth| STANDARD.encode([vec![1; depth], vec![0]].concat()).into();
         assert!(decode::<Nested>(&nested(32)).is_some());

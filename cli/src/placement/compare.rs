@@ -1,4 +1,7 @@
 //! `shardlab place`: compares placement strategies on a set of keys.
+//!
+//! Each strategy runs as a one-cluster scenario with a *placement analysis*, which assigns keys to
+//! nodes without simulating a store. The engine reports fractions in millionths.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -34,6 +37,9 @@ pub enum PlaceError {
 
 /// Lookups per timing run.
 const LOOKUPS: usize = 200_000;
+/// The fastest of this many timing runs is reported.
+const TIMING_RUNS: usize = 5;
+const EVENTS_PER_STEP: u32 = 100_000;
 
 /// Arguments of `shardlab place`.
 #[derive(Debug, Clone, clap::Args)]
@@ -64,6 +70,8 @@ pub struct PlaceArgs {
     #[arg(long)]
     json: bool,
 }
+
+/// Prints the comparison. Returns true (success), since the command has no check that could fail.
 
 pub fn place(args: &PlaceArgs) -> Result<bool, PlaceError> {
     let mut files = Files::new();
@@ -113,6 +121,7 @@ struct StrategyReport {
     /// The key distribution before and after applying `--add` and `--remove`.
     before: AnalysisView,
     after: AnalysisView,
+    /// The values of the table's columns from `max/mean` to `memory`.
     row: ComparisonRow,
     lookup_ns: f64,
 }
@@ -155,12 +164,12 @@ fn analyze(
     let unsupported = || PlaceError::UnsupportedStrategy(strategy.into());
     let before =
         placement::views::analysis_view(session.cluster_nodes(0)).ok_or_else(unsupported)?;
-    while !session.compute(100_000) {}
+    while !session.compute(EVENTS_PER_STEP) {}
     session.seek(session.end());
     let after =
         placement::views::analysis_view(session.cluster_nodes(0)).ok_or_else(unsupported)?;
     let row = placement::views::comparison_row(session.cluster_nodes(0)).ok_or_else(unsupported)?;
-    let lookup_ns = (0..5)
+    let lookup_ns = (0..TIMING_RUNS)
         .map(|_| {
             let started = Instant::now();
             let (count, _) = std::hint::black_box(placement::views::benchmark_lookups(
@@ -196,6 +205,7 @@ impl StrategyReport {
             "before": distribution(&self.before),
             "after": distribution(&self.after),
             "moved": self.moved_fraction(),
+            // The fraction of keys that should move in theory.
             "expected": self.after.total_expected as f64 / 1e6,
             // The maximum-to-mean ratio and the coefficient of variation of the load.
             "balance": cell(0),

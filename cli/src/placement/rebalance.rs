@@ -1,5 +1,8 @@
 //! `shardlab rebalance`: plans shard moves from a cluster description.
 //!
+//! A group is anything that can own shards; the cost-based balancer calls it a host. Its capacity
+//! is a relative weight, in percent.
+//!
 //! ```text
 //! group  g1
 //! group  g2 200        # twice the default capacity of 100
@@ -73,6 +76,7 @@ pub struct RebalanceArgs {
 #[derive(Debug, Default)]
 struct ClusterDescription {
     groups: Vec<(String, Host)>,
+    /// The zone name of each group. A zone's ID is the index of its first occurrence.
     zones: Vec<String>,
     /// Owners index into `groups` followed by `removed_groups`.
     replicas: Vec<Replica>,
@@ -134,7 +138,7 @@ impl ClusterDescription {
     /// Reads `g1*6`.
     fn parse_shard_run(&mut self, token: &str) -> Result<(), SyntaxError> {
         let (name, count) = token.split_once('*').unwrap_or((token, "1"));
-        if token.parse::<u64>().is_ok() && self.groups.iter().all(|it| it.0 != token) {
+        if token.parse::<u64>().is_ok() && self.groups.iter().all(|(known, _)| known != token) {
             return Err(SyntaxError::MissingOwner(token.into()));
         }
         let count: usize = parse_number(count)?;
@@ -163,7 +167,7 @@ impl ClusterDescription {
         let group_index = |name: &&str| {
             self.groups
                 .iter()
-                .position(|it| it.0 == *name)
+                .position(|(known, _)| known == *name)
                 .ok_or_else(|| SyntaxError::UnknownGroup((*name).into()))
         };
         let excluded: Vec<usize> = excluded.iter().map(group_index).collect::<Result<_, _>>()?;
@@ -185,9 +189,9 @@ impl ClusterDescription {
         self.shards += 1;
     }
 
-    /// The number of moves is minimal if all shards are uniform.
+    /// The new owner of each replica. Without `shard` lines, the number of moves is minimal.
     fn new_owners(&self) -> Vec<Option<usize>> {
-        let hosts: Vec<Host> = self.groups.iter().map(|it| it.1).collect();
+        let hosts: Vec<Host> = self.groups.iter().map(|(_, host)| *host).collect();
         if self.heterogeneous {
             return balance(&self.replicas, &hosts);
         }
@@ -249,7 +253,7 @@ pub fn render_plan(text: &str) -> Result<String, RebalanceError> {
     Ok(output)
 }
 
-/// Prints the moves.
+/// Prints the moves. Returns true, which selects a successful exit status.
 pub fn run(args: &RebalanceArgs) -> Result<bool, RebalanceError> {
     print!("{}", render_plan(&fs::read(&args.file)?)?);
     Ok(true)

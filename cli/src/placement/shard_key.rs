@@ -46,7 +46,8 @@ pub struct ShardKeyArgs {
     json: bool,
 }
 
-/// Evaluates the candidate keys and prints them, best first.
+/// Evaluates the candidate keys and prints them, best first. The result decides the exit status and
+/// is true even if no candidate is acceptable.
 pub fn recommend(args: &ShardKeyArgs) -> Result<bool, ShardKeyError> {
     let mut file = fs::open(&args.file)?;
     let (mut sample, mut chunk) = (None::<TableSample>, Vec::with_capacity(CHUNK_BYTES));
@@ -57,11 +58,12 @@ pub fn recommend(args: &ShardKeyArgs) -> Result<bool, ShardKeyError> {
             .read_to_end(&mut chunk)
             .map_err(fs::read_error(&args.file))?;
         let sample = sample.get_or_insert_with(|| TableSample::new(&chunk));
-        sample.read(&chunk, bytes_read == 0);
+        let is_last_chunk = bytes_read == 0;
+        sample.read(&chunk, is_last_chunk);
         if sample.pending_bytes() > CHUNK_BYTES {
             return Err(ShardKeyError::UnterminatedField(args.file.clone()));
         }
-        if bytes_read == 0 {
+        if is_last_chunk {
             break;
         }
     }
@@ -78,7 +80,7 @@ pub fn recommend(args: &ShardKeyArgs) -> Result<bool, ShardKeyError> {
     let target_nodes = args.target_nodes.unwrap_or(args.nodes + 1);
     let workload = ShardingRequirements {
         nodes: args.nodes,
-        target_nodes: target_nodes,
+        target_nodes,
         queries,
         queries_guessed: is_guessed,
     };
@@ -155,11 +157,12 @@ pub fn recommend(args: &ShardKeyArgs) -> Result<bool, ShardKeyError> {
     let mut lines = vec![header.map(String::from).to_vec()];
     lines.extend(advice.ranking.iter().map(|index| {
         let candidate = &candidates[*index];
+        let (top_value, top_share) = &candidate.top_value;
         let mut line = vec![
             candidate_name(*index),
             candidate.distinct.to_string(),
-            candidate.top_value.0.clone(),
-            format!("{:.1} %", candidate.top_value.1 * 100.0),
+            top_value.clone(),
+            format!("{:.1} %", *top_share * 100.0),
             format!("{:.2}", candidate.imbalance),
             format!("{:.1}", candidate.mean_fan_out),
             format!("{:.0} %", candidate.peak_query_share * 100.0),

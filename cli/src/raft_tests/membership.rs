@@ -27,6 +27,7 @@ impl MembershipHarness {
                 let auto_leave = entry.argument("autoleave").is_some_and(|it| it == ["true"]);
                 self.members.enter_joint(&changes, auto_leave)
             }
+            // The remaining command is `leave-joint`, which takes no changes.
             _ if !changes.is_empty() => return Err(EntryError::LeaveWithInput),
             _ => self.members.leave_joint(),
         };

@@ -1,4 +1,6 @@
 //! `shardlab raft-tests`: runs etcd's data-driven tests of Raft quorums and membership changes.
+//!
+//! A test file is a list of *entries*, each a command with its input and expected output.
 
 mod membership;
 mod parser;

@@ -29,8 +29,8 @@ pub(super) struct TestEntry {
 
 impl TestEntry {
     pub(super) fn argument(&self, name: &str) -> Option<&[String]> {
-        let found = self.arguments.iter().find(|(known, _)| known == name)?;
-        Some(&found.1)
+        let (_, values) = self.arguments.iter().find(|(known, _)| known == name)?;
+        Some(values)
     }
 
     pub(super) fn command_line(&self) -> String {

@@ -1,4 +1,7 @@
 //! etcd's `quorum` tests: commit indexes and vote results of majority and joint quorums.
+//!
+//! In etcd's format, `cfg` lists the incoming voters and `cfgj` the outgoing ones (`zero` for
+//! none). `votes` or `idx` gives each voter's vote or match index, with `_` for no response.
 
 use shardlab::base::NodeId;
 use shardlab::raft::quorum::{self, VoteResult};

@@ -17,7 +17,7 @@ pub(super) enum Workload {
     TxnRwRegister,
 }
 
-/// The key window advances after this many writes, which keeps lists short.
+/// Transactions use a window of keys that slides by one after this many writes; lists stay short.
 const WRITES_PER_KEY: u64 = 32;
 
 #[derive(Clone, Copy)]
@@ -39,6 +39,11 @@ const DEFINITE_ERRORS: [u64; 7] = [1, 10, 11, 12, 14, 21, 30];
 
 /// Probability that an operation in a transaction is a read, in parts per million.
 const TXN_READ_PPM: u32 = 500_000;
+/// Separates the clients' random numbers from others derived from the same seed.
+const RNG_STREAM: u64 = 2;
+/// Key-value requests use few distinct values, so that compare-and-set often succeeds.
+const DISTINCT_VALUES: u64 = 5;
+const MAX_REQUEST_INTERVAL_SECS: f64 = 3_600.0;
 
 #[derive(Clone, Copy)]
 struct PendingRequest {
@@ -65,7 +70,7 @@ pub(super) struct Clients {
     recorder: HistoryRecorder,
     logical_time: u32,
     history_lines: Vec<String>,
-    /// Completions by type: ok, fail, info.
+    /// Completions by Jepsen type: ok, fail, info (outcome unknown).
     counts: [u64; 3],
     /// Counter that makes every written value unique.
     write_count: u64,
@@ -85,7 +90,7 @@ impl Clients {
             clients: clients.collect(),
             nodes: nodes.to_vec(),
             config,
-            rng: Rng::derive(seed, 2),
+            rng: Rng::derive(seed, RNG_STREAM),
             recorder: HistoryRecorder::new(None),
             logical_time: 0,
             history_lines: Vec::new(),
@@ -120,7 +125,7 @@ impl Clients {
             }
             let jitter = 0.5 + self.rng.below(1_000) as f64 / 1_000.0;
             self.clients[index].next_request_at =
-                now + Duration::from_secs_f64((interval * jitter).min(3_600.0));
+                now + Duration::from_secs_f64((interval * jitter).min(MAX_REQUEST_INTERVAL_SECS));
             messages.push(match self.config.workload {
                 Workload::LinKv => self.kv_request(index, now),
                 Workload::TxnListAppend => self.txn_request(index, now, "append"),
@@ -134,8 +139,8 @@ impl Clients {
         let key = self.rng.below(u64::from(self.config.keys));
         let (kind, to, from) = match self.rng.below(10) {
             0..5 => ("read", 0, 0),
-            5..8 => ("write", self.rng.below(5), 0),
-            _ => ("cas", self.rng.below(5), self.rng.below(5)),
+            5..8 => ("write", self.rng.below(DISTINCT_VALUES), 0),
+            _ => ("cas", self.rng.below(DISTINCT_VALUES), self.rng.below(DISTINCT_VALUES)),
         };
         let node = self.nodes[self.rng.below(self.nodes.len() as u64) as usize].clone();
         let client = &mut self.clients[index];
@@ -198,7 +203,8 @@ impl Clients {
     }
 
     pub(super) fn succeeded(&self) -> u64 {
-        self.counts[0]
+        let [ok, ..] = self.counts;
+        ok
     }
 
     pub(super) fn handle_reply(&mut self, message: &Json) {

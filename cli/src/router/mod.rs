@@ -128,6 +128,7 @@ impl Network {
     fn send(&mut self, message: Json) {
         let name = |field: &str| message[field].as_str().unwrap_or_default().to_owned();
         let (from, to) = (name("src"), name("dest"));
+        // Maelstrom names nodes `n1`, `n2`, … and clients `c1`, `c2`, …; `c0` is this router.
         let between_nodes = from.starts_with('n') && to.starts_with('n');
         self.sent += 1;
         let partitioned =
@@ -195,6 +196,7 @@ pub fn run(args: &MaelstromArgs) -> Result<bool, RouterError> {
             break;
         }
         if args.partition_interval > 0.0 && now - start >= next_partition {
+            // The network is partitioned for half of each interval and healed for the other half.
             next_partition += Duration::from_secs_f64(args.partition_interval / 2.0);
             network.partition = match network.partition.is_empty() {
                 true => random_partition(&names, &mut network.rng),
@@ -265,7 +267,8 @@ pub fn run(args: &MaelstromArgs) -> Result<bool, RouterError> {
     )?;
     println!("{} transactions: {}", clients.completed(), clients.summary());
     println!("{} messages, {} dropped by loss or partitions", network.sent, network.lost);
-    print!("{}", report.render(true));
+    let explain = true;
+    print!("{}", report.render(explain));
     Ok(clients.succeeded() > 0 && report.allows(&args.level) == Some(true))
 }
 

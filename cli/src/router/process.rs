@@ -28,6 +28,8 @@ pub(super) struct NodeProcesses {
 }
 
 impl NodeProcesses {
+    /// Starts `count` processes named `n1`, `n2` and so on. Without a `program`, runs this
+    /// executable's `node` subcommand.
     pub(super) fn start(
         program: Option<&Path>,
         arguments: &[String],
@@ -84,7 +86,7 @@ impl NodeProcesses {
         self.ready.insert(name.to_owned());
     }
 
-    /// Whether every node has acknowledged `init`.
+    /// Whether every node has acknowledged Maelstrom's `init` message.
     pub(super) fn all_ready(&self) -> bool {
         self.ready.len() == self.processes.len()
     }

@@ -1,4 +1,7 @@
 //! `shardlab interleavings`: runs every interleaving of the sessions in a scenario.
+//!
+//! These sessions are scripted database connections, such as `t1`. The `Session` type is unrelated:
+//! it is one simulation run.
 
 use std::path::PathBuf;
 
@@ -58,17 +61,21 @@ pub fn explore(text: &str, limit: u64) -> Result<InterleavingReport, ScenarioErr
                 let name = [view.name.as_str(), dbms, level].join(" ").trim().to_owned();
                 databases.push((name, OutcomeTally::default()));
             }
-            databases[index].1.add(InterleavingOutcome::new(&view), number);
+            let (_, tally) = &mut databases[index];
+            tally.add(InterleavingOutcome::new(&view), number);
         }
     }
     Ok(InterleavingReport { databases, run_count, interleavings })
 }
+
+/// Prints the outcome counts. No outcome counts as a failure, so this never returns `Ok(false)`.
 
 pub fn interleavings(args: &InterleavingsArgs) -> Result<bool, ScenarioError> {
     let report = explore(&fs::read(&args.file)?, args.limit)?;
     let is_sampled = report.is_sampled();
     match report.interleavings.total() {
         total if !is_sampled => println!("Ran all {total} interleavings."),
+        // The total saturated, so it is not printed.
         u64::MAX => println!("Ran a random sample of {} interleavings.", report.run_count),
         total => println!("Ran a random sample of {} of {total} interleavings.", report.run_count),
     }
@@ -99,8 +106,8 @@ mod tests {
         let report = explore(WRITE_SKEW, 100).expect("two sessions");
         assert_eq!((report.run_count, report.is_sampled()), (20, false));
         let outcomes = |index: usize| -> Vec<(String, u64)> {
-            report.databases[index]
-                .1
+            let (_, tally) = &report.databases[index];
+            tally
                 .entries
                 .iter()
                 .map(|(outcome, count, _)| (outcome.text(), *count))

@@ -76,6 +76,7 @@ mod tests {
             matching_either.contains(&"busy") && matching_either.contains(&"majority-durable"),
             "{matching_either:?}"
         );
+        // The phrase comes from the description of `crash`.
         assert_eq!(matching_keywords(&["names the current leader"]), ["crash"]);
         assert!(matching_keywords(&["no such word at all"]).is_empty());
     }

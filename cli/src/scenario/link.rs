@@ -31,6 +31,8 @@ pub struct LinkArgs {
     decode: Option<String>,
 }
 
+/// Prints the link or the decoded scenario. Like the other subcommands, returns whether its checks
+/// passed; this one has none.
 pub fn link(args: &LinkArgs) -> Result<bool, LinkError> {
     if let Some(url) = &args.decode {
         print!("{}", decode_url(url)?);

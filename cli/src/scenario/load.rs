@@ -1,4 +1,4 @@
-//! Loads a scenario and the key files that it refers to.
+//! Loads a scenario and its key files: the data files from which `load file` reads database keys.
 
 use std::path::Path;
 use std::rc::Rc;

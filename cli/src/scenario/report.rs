@@ -31,7 +31,7 @@ pub struct RunReport {
     /// Per verdict: the sub-invariants that were never exercised, with reasons.
     pub untested: Vec<Vec<(&'static str, &'static str)>>,
     pub metrics: Vec<MetricView>,
-    /// Faults and captions, sorted by time in microseconds.
+    /// Faults and captions (the scenario's narration), sorted by time in microseconds.
     pub timeline: Vec<(u64, String)>,
     /// Rendered non-fatal diagnostics.
     pub rendered_warnings: String,
@@ -47,11 +47,11 @@ pub struct RunReport {
 /// Opens a session, failing with rendered diagnostics if the scenario has errors.
 pub fn open_validated(file: &str, text: &str) -> Result<Session, ScenarioError> {
     let session = open(file, text)?;
-    let errors = render_diagnostics(file, text, &session, false);
+    let errors = render_diagnostics(file, text, &session, Severity::Error);
     if !errors.is_empty() {
         return Err(ScenarioError::Invalid { diagnostics: errors });
     }
-    // An empty scenario would pass vacuously.
+    // An empty scenario would pass vacuously. Vertically partitioned `tables` need no cluster.
     if session.scenario().cluster_names().next().is_none() && session.tables().is_empty() {
         return Err(ScenarioError::NoCluster { file: file.into() });
     }
@@ -75,12 +75,12 @@ pub fn run_scenario(file: &str, text: &str) -> Result<RunReport, ScenarioError> 
         truncated: session.truncated().map(|it| it.message()),
         holds: session.holds(),
         untested: (0..session.verdicts().len())
-            .map(|number| session.untested_conjuncts(number))
+            .map(|index| session.untested_conjuncts(index))
             .collect(),
         verdicts: session.verdicts(),
         metrics: session.final_metrics(),
         timeline: timeline(&session),
-        rendered_warnings: render_diagnostics(file, text, &session, true),
+        rendered_warnings: render_diagnostics(file, text, &session, Severity::Warning),
         warnings,
         static_warning_count,
         elapsed: started.elapsed(),
@@ -131,6 +131,7 @@ impl RunReport {
         let (mut columns, mut rows): (Vec<&str>, Vec<(&str, Cells<'_>)>) = Default::default();
         let mut hidden = 0;
         for metric in &self.metrics {
+            // Names have the form `metric` or `metric(cluster)`.
             let (metric_name, cluster) = metric.name.split_once('(').unwrap_or((&metric.name, ""));
             let cluster = cluster.trim_end_matches(')');
             let column = columns.iter().position(|known| *known == cluster).unwrap_or_else(|| {
@@ -279,19 +280,25 @@ pub const HOLDS: &str = "holds";
 
 pub const FAILS: &str = "fails";
 
-/// The expectation is undecided.
+/// The run is unfinished or truncated, or the checker exhausted its budget.
 pub const UNDECIDED: &str = "open";
 
 /// The run never exercised the invariant.
 pub const UNTESTED: &str = "untested";
 
-/// Renders the warnings if `warnings` is set, and otherwise the errors.
-fn render_diagnostics(file: &str, text: &str, session: &Session, warnings: bool) -> String {
-    let severity = if warnings { "warning" } else { "error" };
+#[derive(Clone, Copy, PartialEq)]
+enum Severity {
+    Warning,
+    Error,
+}
+
+fn render_diagnostics(file: &str, text: &str, session: &Session, severity: Severity) -> String {
+    let is_warning = severity == Severity::Warning;
+    let severity = if is_warning { "warning" } else { "error" };
     let formatted = session
         .diagnostics()
         .into_iter()
-        .filter(|diagnostic| diagnostic.is_warning == warnings)
+        .filter(|diagnostic| diagnostic.is_warning == is_warning)
         .map(|diagnostic| {
             let span = (diagnostic.start as usize, diagnostic.end as usize);
             SourceDiagnostic { file, text, span, severity, message: &diagnostic.message }.render()
@@ -355,6 +362,7 @@ mod tests {
 
     #[test]
     fn warnings_keep_original_line_numbers() {
+        // Lines 4 and 5 cause run-time warnings. Line 6 causes a static one, which is listed first.
         let text = "raft 3 nodes\nend 9s\nat 2s members n1 n2\nat 3s drop n1 -> n3\n\
                     at 4s transfer leader to n3\nnemesis jump, until 9s\n";
         let result = run_scenario("a.lab", text).unwrap();

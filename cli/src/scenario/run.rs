@@ -50,6 +50,7 @@ fn run_file(file: &Path, args: &RunArgs) -> Result<bool, ScenarioError> {
     report.restore_line_numbers(&text, &seeded);
     eprint!("{}", report.rendered_warnings);
     print(&report, args);
+    // A `vary` statement reruns the scenario for each value of a parameter.
     if !args.json
         && let Some(table) = vary::table(&name, &seeded)
     {

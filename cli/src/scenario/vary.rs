@@ -1,4 +1,6 @@
 //! Tabulates a `vary` parameter sweep, one row per value.
+//!
+//! The scenario statement `vary rate 50/s 100/s` reruns the scenario once for each value.
 
 use shardlab::LABS;
 use shardlab::session::Session;
@@ -8,6 +10,7 @@ use super::report::format_table;
 
 const REQUEST_METRICS: [&str; 4] = ["throughput", "p50", "p99", "failed"];
 const TXN_METRICS: [&str; 4] = ["throughput", "p50", "p99", "abort-rate"];
+/// Max/mean load, the load's coefficient of variation, and the share of keys moved.
 const PLACEMENT_METRICS: [&str; 3] = ["balance", "load-cv", "moved"];
 const EVENTS_PER_STEP: u32 = 100_000;
 

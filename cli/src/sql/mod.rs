@@ -164,7 +164,7 @@ fn settings(
         return Err(SqlCommandError::ShardCount(shards));
     }
     let (dialect, default_sharding) = (engine.dialect(), placement.default_sharding());
-    Ok(Settings { shards, dialect, default_sharding: default_sharding, ..Settings::default() })
+    Ok(Settings { shards, dialect, default_sharding, ..Settings::default() })
 }
 
 /// Runs statements; false if one of them failed.
@@ -173,6 +173,7 @@ pub fn sql(args: &SqlArgs) -> Result<bool, SqlCommandError> {
     if let Some(scale) = args.tpch {
         tpch::load(&mut cluster, &tpch::generate(scale)?, tpch::ShardKey::Order)?;
     }
+    // The contents of each file; `None` stands for interactive input.
     let mut texts = Vec::with_capacity(args.files.len());
     for file in &args.files {
         let is_interactive = file == Path::new("-") && std::io::stdin().is_terminal();
@@ -235,7 +236,7 @@ fn load_schema(files: &[PathBuf], texts: &[Option<String>]) -> String {
     let imported = import_schema(&combined);
     for warning in &imported.warnings {
         let file =
-            line_offsets.iter().rev().find(|it| it.0 < warning.line).or(line_offsets.first());
+            line_offsets.iter().rev().find(|(offset, _)| *offset < warning.line).or(line_offsets.first());
         let Some((line_offset, file)) = file else { continue };
         let warning = ImportWarning { line: warning.line - line_offset, ..warning.clone() };
         eprintln!("{}, {}", file.display(), warning.render());
@@ -266,6 +267,7 @@ fn repl(cluster: &mut Cluster, args: &SqlArgs) -> Result<(), SqlCommandError> {
     }
 }
 
+/// Runs the statements in `text` and prints their results. Stops and returns false on an error.
 fn run(cluster: &mut Cluster, text: &str, args: &SqlArgs) -> bool {
     let engine = args.engine;
     let statements = match shardlab::sql::parse::parse(text, engine.dialect()) {

@@ -29,7 +29,7 @@ pub struct Case {
     record: Record<Type>,
 }
 
-/// Parses a script and returns the cases that apply to `engine`.
+/// Parses a script and returns the cases whose `onlyif` and `skipif` lines admit `engine`.
 ///
 /// Conditions are evaluated here because SQLite's corpus also applies them to `halt`, which the
 /// crate does not. Extensions such as `system`, which runs shell commands, are rejected.
@@ -44,6 +44,7 @@ pub fn parse(path: &Path, script: &str, engine: &str) -> Result<Vec<Case>, Scrip
             Record::Comment(_) => {}
             Record::Condition(Condition::OnlyIf { label }) => applies &= label == engine,
             Record::Condition(Condition::SkipIf { label }) => applies &= label != engine,
+            // A failed condition skips only the next record.
             _ if !applies => applies = true,
             Record::Halt { .. } => break,
             Record::Newline | Record::HashThreshold { .. } => {}
@@ -105,6 +106,7 @@ pub fn check(cases: &[Case], settings: Settings) -> Vec<TestError> {
                 // Some corpus files contain hashes but declare no `hash-threshold`.
                 let is_hashed =
                     results.first().is_some_and(|it| it.contains(" values hashing to "));
+                // A threshold of 0 disables hashing; 1 hashes any result with several values.
                 runner.with_hash_threshold(usize::from(is_hashed));
                 format_rows(&replies.pop().unwrap_or_default().rows, types, settings.dialect)
             }
@@ -154,6 +156,7 @@ fn format_value(value: &Value, column_type: &Type, dialect: Dialect) -> String {
 
 /// Formats with three decimals and, like SQLite, at most 16 significant digits.
 fn format_real(number: f64) -> String {
+    // Below 1e12, three decimals cannot exceed 16 digits. `.15e` rounds to 16 significant digits.
     let rounded =
         if number.abs() < 1e12 { None } else { format!("{number:.15e}").parse::<f64>().ok() };
     let text = format!("{:.3}", rounded.unwrap_or(number));
@@ -215,6 +218,7 @@ unreachable
     #[test]
     fn detects_each_kind_of_mismatch() {
         assert_eq!(failures(SCRIPT), 0);
+        // Each edit of the script must make exactly one record fail.
         for (original, replacement) in [
             ("0.500", "0.501"),
             ("rowsort", "nosort"),

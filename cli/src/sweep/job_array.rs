@@ -1,4 +1,5 @@
 //! Reads from the environment which part of a sweep this process should run.
+//! A sweep runs a range of seeds; part `K/N` takes every Nth seed, starting with the Kth.
 //!
 //! A job array scheduler runs one command as many tasks and passes each its index in an environment
 //! variable. Set `SHARDLAB_PART_COUNT` if the scheduler does not provide the task count, and also

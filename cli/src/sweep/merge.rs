@@ -1,6 +1,7 @@
 //! `shardlab merge`: combines sweep results, counting each seed once.
 //!
-//! A killed and retried part may leave duplicate seeds and a torn line. Runs are deterministic, so
+//! A sweep runs one scenario with many seeds, and may be divided into parts that run separately. A
+//! killed and retried part may leave duplicate seeds and a torn line. Runs are deterministic, so
 //! duplicates must be equal; a difference indicates different engine versions.
 
 use std::path::PathBuf;
@@ -108,6 +109,9 @@ pub fn merge(files: &[PathBuf], json: bool) -> Result<bool, MergeError> {
 
 #[cfg(test)]
 mod tests {
+    //! `seed_record(seed, passed)` is a JSON line with the title `t`, the scenario hash `a1` and
+    //! the half-open seed range `[1,5]`. Tests vary these fields by text replacement.
+
     use super::super::summary::tests::seed_record;
     use super::*;
     use crate::error::format_chain;

@@ -72,6 +72,7 @@ pub fn sweep(args: &SweepArgs) -> Result<bool, SweepError> {
     }
     let bar = terminal::progress_bar(&name, seeds.len() as u64);
     // A seed-independent digest lets `merge` verify that parts ran the same scenario.
+    // `ring_position` serves here as a plain 64-bit hash.
     let digest = format!("{:016x}", ring_position(&session.text_with_seed(0)));
     let mut lines = Vec::new();
     parallel_for_each(

@@ -1,4 +1,7 @@
 //! A test vector file: a JSON object with a `vectors` array and shared header fields.
+//!
+//! The `oracle` crate recomputes a vector's fields with the engine. Its response is `ok N` for N
+//! matching fields, `differs ...` for a mismatch, or `unknown ...` if it cannot read the vector.
 
 use std::path::{Path, PathBuf};
 
@@ -17,7 +20,6 @@ pub struct VectorFile {
 #[derive(Debug, Clone, Default)]
 pub struct VectorReport {
     pub vectors: usize,
-    /// Number of matching fields.
     pub fields: u64,
     /// One message per failed vector.
     pub failures: Vec<String>,

@@ -17,6 +17,7 @@ pub enum VectorError {
     Json { path: PathBuf, source: serde_json::Error },
     #[error("{0}: expected `vectors` to be a non-empty array of objects")]
     NoVectors(PathBuf),
+    /// The engine answers each vector with one line; `first_response` is the first of them.
     #[error("{path}: no vector was recognized ({first_response})")]
     Unrecognized { path: PathBuf, first_response: String },
 }

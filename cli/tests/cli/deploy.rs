@@ -1,5 +1,7 @@
 //! Runs the commands in `deploy/` with each scheduler's variables and checks that the merged parts
 //! equal a full sweep.
+//!
+//! A sweep runs a scenario once per seed. A part is the share of the seeds that one job runs.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
@@ -17,6 +19,7 @@ expect   messages < 110
 ";
 
 const BINARY: &str = env!("CARGO_BIN_EXE_shardlab");
+/// 49 seeds: the end is exclusive.
 const SEEDS: &str = "1..50";
 
 /// Creates a fresh directory that contains only the scenario.
@@ -62,7 +65,7 @@ fn part_files(folder: &Path) -> Vec<String> {
     found.map(|file| file.display().to_string()).collect()
 }
 
-/// Some seeds of the scenario fail on purpose.
+/// Some seeds of the scenario fail on purpose, so both commands exit with 1.
 fn assert_merge_matches_full_sweep(folder: &Path, count: usize) {
     let (full_output, code) = shardlab(folder, &["sweep", "scenario.lab", "--seeds", SEEDS]);
     let counts = full_output.split("\n\n#").next().unwrap_or_default();
@@ -166,6 +169,7 @@ fn github_matrix_matches_full_sweep() {
     }
     let list = workflow.split_once("part: [").and_then(|(_, rest)| rest.split_once(']'));
     let count = list.map_or(0, |(list, _)| list.split(',').count());
+    // The sweep step is located by the end of the comment above it.
     let command = folded_block_after(&workflow, "the job has done its work.\n      - run: >-");
     let command = command.replace("target/fast/shardlab", "shardlab");
     for index in 0..count {

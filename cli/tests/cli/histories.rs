@@ -8,6 +8,7 @@ use serde_json::Value;
 use shardlab_cli::fs;
 use shardlab_test_scale::report_skipped;
 
+/// Checks a history of the given format within `budget` search steps and returns the report.
 fn check(kind: &str, text: &str, budget: u64) -> Value {
     serde_json::from_str(&oracle::check_history(kind, text.as_bytes(), budget))
         .expect("the report is JSON")
@@ -29,6 +30,7 @@ fn reports_minimal_counterexample() {
         text.push('\n');
     }
     let report = check("etcd", &text, u64::MAX);
+    // The stale read is on line 6 of the golden file, after 100 lines of noise.
     assert_eq!(report["culprit"]["line"], 106);
     // `smallest` is the minimal counterexample, and `told` is an operation's description.
     let counterexample: Vec<&str> = report["smallest"]
@@ -79,6 +81,7 @@ fn run_check(arguments: &[&str]) -> (Option<i32>, String) {
     (output.status.code(), String::from_utf8_lossy(&printed).into_owned())
 }
 
+/// The path of a golden history. `yes` or `no` in its name says whether it is linearizable.
 fn golden(name: &str) -> String {
     crate::root().join("tests/golden/histories").join(name).display().to_string()
 }
@@ -138,6 +141,7 @@ fn malformed_history_exits_2_with_location() {
         ("etcd", torn.as_str(), "torn.log:2"),
         ("knossos-cas", &duplicate_completion, "twice.edn:3"),
         ("etcd", &write_temp_file("empty.log", ""), "empty.log:1"),
+        // Plain `elle` is rejected with a hint at the formats that check for cycles.
         ("elle", &cycle, "cycles"),
         ("etcd", "/there/is/no/such.log", "such.log"),
     ] {
@@ -171,6 +175,7 @@ fn finds_anomalies_in_elle_histories() {
         for name in expected {
             assert!(found.iter().any(|it| it["name"] == *name), "{file}: {printed}");
         }
+        // The report lists the violated levels, and every anomaly violates the strongest one.
         assert!(printed.contains("\"strict-serializable\""), "{file}: {printed}");
     }
 }

@@ -1,4 +1,7 @@
 //! End-to-end tests of `shardlab node` and `shardlab maelstrom`.
+//!
+//! `shardlab node` speaks the protocol of Jepsen's Maelstrom. `shardlab maelstrom` runs a workload
+//! against such nodes and checks the history; arguments after `--` are passed to the nodes.
 
 use std::io::{BufRead, BufReader, Write};
 use std::process::{Command, Stdio};
@@ -27,6 +30,7 @@ fn transactions_through_the_log_are_strictly_serializable_and_local_reads_are_no
             let (code, stdout) = run_maelstrom(
                 "--seconds 2 --workload txn-list-append --keys 1 --nodes 5 --clients 20 -- --reads local",
             );
+            // G-single is Adya's anomaly of a dependency cycle with exactly one anti-dependency.
             code == Some(1) && stdout.contains("G-single-item-")
         };
         assert!((0..5).any(finds_anomaly));
@@ -44,7 +48,7 @@ fn migration_preserves_linearizability() {
             );
             let (code, stdout) = run_maelstrom(&arguments);
             assert!(stdout.lines().any(|line| line == "linearizable"), "{stdout}");
-            // Require at least one successful operation.
+            // The run fails if no shard moved. Also require at least one successful operation.
             code == Some(0) && !stdout.contains(": 0 ok")
         };
         assert!([3, 10, 30].into_iter().any(has_moved), "{strategy}");

@@ -23,6 +23,7 @@ fn golden_files_pass() {
 
 #[test]
 fn etcd_files_pass_if_present() {
+    // etcd's files are not part of this repository; they are expected next to the checkout.
     let folder = crate::root().join("../shared/outside/raft");
     if !folder.is_dir() {
         // Bypasses the test harness's output capture.
@@ -41,6 +42,7 @@ fn detects_wrong_expected_output() {
         fs::read(&crate::root().join("tests/golden/raft").join(name))
             .expect("the golden file exists")
     };
+    // Corrupts one expected output in `text`; exactly one test case must then fail.
     let assert_detected = |text: &str, original: &str, replacement: &str| {
         assert!(text.contains(original), "{original}");
         let test_file =
@@ -64,12 +66,14 @@ fn detects_wrong_expected_output() {
 
 #[test]
 fn rejects_malformed_files() {
+    // A test case is a command, a `----` line and the expected output. These files do not parse.
     for text in
         ["", "# nothing\n", "committed cfg=(1\n----\n0\n", "vote", "vote cfg=(1) votes=(y)\n--"]
     {
         assert!(TestFile::parse(text).is_err(), "{text}");
     }
     assert!(TestFile::parse("vote\n----\n----\nVoteWon\n").is_err(), "unterminated output");
+    // These parse, but the command or one of its arguments is invalid, so the case fails.
     for text in [
         "vote cfg=(1,x) votes=(y,y)\n----\nVoteWon\n",
         "vote cfg=(1) votes=(maybe)\n----\nVoteWon\n",

@@ -1,4 +1,6 @@
 //! `shardlab vectors` with valid, mismatching and malformed files.
+//!
+//! A vector file lists known inputs and outputs of hashes, placement strategies and ID formats.
 
 use std::path::Path;
 
@@ -26,6 +28,7 @@ fn golden_vectors_pass() {
 #[test]
 fn detects_wrong_values() {
     let golden = golden();
+    // Each pair corrupts one value in the golden file, which must fail exactly one vector.
     for (original, replacement) in [
         ("629942693e10f867", "629942693e10f868"),
         ("\"-6017608668500074083\", \"raw", "\"-6017608668500074082\", \"raw"),
@@ -62,6 +65,7 @@ fn detects_wrong_values() {
 
 #[test]
 fn rejects_malformed_files() {
+    // Each file lacks vectors, or has one of an unknown kind or with a missing or invalid field.
     for content in [
         "",
         "[]",

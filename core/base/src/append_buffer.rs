@@ -1,7 +1,8 @@
 //! A fixed-capacity buffer whose clones share storage even across appends.
 //!
 //! Slots are write-once and each clone has its own length. The first clone to append claims the
-//! next slot; any other must copy. Checkpoints are rarely resumed, so copies are rare.
+//! next slot; any other must copy. Most clones belong to simulation checkpoints, which are rarely
+//! resumed, so copies are rare.
 
 use alloc::rc::Rc;
 use core::cell::OnceCell;

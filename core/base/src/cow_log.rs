@@ -102,7 +102,7 @@ mod tests {
         let mut rng = Rng::derive(1, 2);
         let (mut log, mut model) = (CowLog::default(), Vec::new());
         for _ in 0..3_000 {
-            let before = (log.clone(), model.clone());
+            let (old_log, old_model) = (log.clone(), model.clone());
             let index = rng.below(model.len() as u64 + 2) as usize;
             match rng.below(8) {
                 0 => {
@@ -119,7 +119,7 @@ mod tests {
                     model.push(item);
                 }),
             }
-            for (log, model) in [(&log, &model), (&before.0, &before.1)] {
+            for (log, model) in [(&log, &model), (&old_log, &old_model)] {
                 assert!(
                     log.iter_from(0).eq(model) && log.iter_from(index).eq(model.iter().skip(index))
                 );

@@ -2,6 +2,7 @@
 
 use alloc::string::String;
 
+/// The category under which the page's timeline lists an event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Serialize)]
 pub enum TimelineLane {
     Fault,
@@ -16,6 +17,7 @@ pub enum TimelineLane {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct EventDescription {
     pub lane: TimelineLane,
+    /// A short tag for the type of event, such as `committed`.
     pub kind: &'static str,
     pub text: String,
     /// A shorter text for the timeline marker.
@@ -35,9 +37,9 @@ impl EventDescription {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TimelineMarker {
     Hidden,
-    /// Labelled with the `marker_label`, or else the description.
+    /// Labelled with the `marker_label`, or else the event's `text`.
     Plain,
-    /// Labelled with the node name and the description.
+    /// Labelled with the node name and the event's `text`.
     WithNode,
     /// Like `WithNode`, for a rejected admin command.
     Rejected,

@@ -71,6 +71,7 @@ pub fn exp2(power: i64) -> u64 {
     // Convert from 62 to 32 fractional bits while multiplying by 2^integer_part.
     match integer_part - 30 {
         shift @ 0..=63 => {
+            // The mantissa occupies 63 bits, so a shift of two or more overflows.
             mantissa.checked_shl(shift as u32).filter(|_| shift < 2).unwrap_or(u64::MAX)
         }
         shift @ -63..=-1 => mantissa >> -shift,
@@ -115,6 +116,7 @@ mod tests {
     #[test]
     fn exponential_variates_have_mean_one() {
         let mut rng = crate::Rng::derive(3, 3);
+        // Samples keep 16 fractional bits, so a mean of one is 65,536.
         let sum: u64 = (0..20_000).map(|_| exponential(rng.next_u64()) >> 16).sum();
         assert!((63_000..68_000).contains(&(sum / 20_000)), "{}", sum / 20_000);
     }

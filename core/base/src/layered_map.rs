@@ -1,7 +1,7 @@
 //! A `u64`-keyed map that stays cheap to update after cloning.
 //!
 //! Updates go to an append buffer, which is merged into a shared sorted map when full. The few
-//! updates between two checkpoints therefore rarely copy the map.
+//! updates between two clones (simulation checkpoints) therefore rarely copy the map.
 
 use super::append_buffer::AppendBuffer;
 use super::hash::mix;
@@ -116,7 +116,8 @@ mod tests {
             let key = rng.below(value / 4 + 1);
             map.insert(key, value);
             model.insert(key, value);
-            if rng.bernoulli(200_000) {
+            let clone_probability_ppm = 200_000;
+            if rng.bernoulli(clone_probability_ppm) {
                 copies.push((map.clone(), model.clone()));
             }
         }

@@ -8,14 +8,16 @@ use alloc::vec::Vec;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Serialize)]
 pub enum Role {
+    /// A node that stores data, other than a `Replica`.
     Storage,
     /// Owns the placement map.
     Controller,
     Client,
-    /// Runs an offline placement analysis.
+    /// Computes which node would own each key, without simulating storage or messages.
     Analyzer,
     /// Generates IDs.
     IdGenerator,
+    /// A member of a cluster that is a single Raft group.
     Replica,
 }
 
@@ -71,7 +73,7 @@ impl NodeTable {
         self.entries.get(node.index())
     }
 
-    /// The node's global name, or `world` if unknown.
+    /// The node's global name. An unknown ID yields `world`, the pseudo-node for global events.
     #[must_use]
     pub fn name(&self, node: NodeId) -> String {
         self.get(node).map_or_else(|| String::from("world"), |entry| String::from(&*entry.name))

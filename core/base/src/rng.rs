@@ -25,7 +25,8 @@ impl Rng {
 
     /// Uniform in `0..end`; 0 if the range is empty.
     pub fn below(&mut self, end: u64) -> u64 {
-        mul_wide(self.next_u64(), end).0
+        let (high_word, _) = mul_wide(self.next_u64(), end);
+        high_word
     }
 
     /// Uniform in `low..=high`.
@@ -83,6 +84,7 @@ mod tests {
         let mean = samples.iter().sum::<i64>() / 20_000;
         let variance = samples.iter().map(|n| n * n).sum::<i64>() / 20_000;
         assert!(mean.abs() < 1_500, "{mean}");
+        // Within 5 % of `NORMAL_SCALE` squared.
         assert!((4_080_000_000..4_510_000_000).contains(&variance), "{variance}");
     }
 }

@@ -37,7 +37,7 @@ pub struct KvEntry;
 #[derive(Clone, Copy, Debug)]
 pub struct VersionedEntry;
 
-/// Returns `None` for `ABSENT`.
+/// The text of an interned value; `None` for `ABSENT`, the value of a missing key.
 fn resolve(symbols: &SymbolTable, symbol: Symbol) -> Option<String> {
     (symbol != super::symbol::ABSENT).then(|| String::from(symbols.text(symbol)))
 }
@@ -76,6 +76,7 @@ impl Model for KvEntry {
             (Input::Cas { expected: from, .. }, Output::Mismatch) => {
                 (!holds(from)).then(|| state.clone())
             }
+            // A failed compare-and-set may report the value that it found.
             (Input::Cas { expected: from, .. }, Output::Found(found)) => {
                 (found != from && holds(found)).then(|| state.clone())
             }
@@ -199,6 +200,7 @@ pub fn apply<M: Model>(
         let is_comparison = matches!(access.input, Input::Cas { .. } | Input::PutIfVersion { .. });
         let output =
             if is_comparison && is_indeterminate_batch { Output::Done } else { access.output };
+        // Comparisons see the state before the batch; other accesses see its earlier writes.
         let prior_state = state_of(if is_comparison { current } else { &next }, access.key);
         match model.step(&prior_state, access.input, output, &history.symbols) {
             // A failed comparison preserves the batch's earlier writes.

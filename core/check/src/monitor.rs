@@ -81,7 +81,8 @@ impl PropertyMonitor {
     #[must_use]
     pub fn is_late(&self) -> bool {
         let TemporalOperator::Eventually(Some(limit)) = self.operator else { return false };
-        self.holds_now && self.last_change.0 > self.last_fault + limit
+        let (true_since, _) = self.last_change;
+        self.holds_now && true_since > self.last_fault + limit
     }
 
     /// The verdict, if already decided. Always `Some` once the run has ended.

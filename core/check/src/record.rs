@@ -1,4 +1,7 @@
 //! Builds a well-formed history from calls and returns.
+//!
+//! A call is *pending* while its client awaits the return. An operation is *open* while its outcome
+//! is unknown; its return time is then `OPEN`.
 
 use super::history::{Access, History, Input, OPEN, Operation, Output};
 use super::symbol::{Symbol, SymbolTable};
@@ -9,7 +12,7 @@ use core::fmt;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum HistoryError {
-    /// The client already has an open call, with this `call_ref`.
+    /// The client already has a pending call, with this `call_ref`.
     CallPending {
         client: String,
         call_ref: u32,
@@ -32,8 +35,9 @@ pub const MAX_OPERATIONS: usize = 2_000_000;
 pub struct HistoryRecorder {
     history: History,
     client_names: SymbolTable,
-    /// Per client: the open operation's index plus one, or 0.
+    /// Per client: the index of the operation that it awaits plus one, or 0 if there is none.
     open: Vec<u32>,
+    /// A logical clock that ticks at each call and at each return with a known outcome.
     time: u32,
 }
 
@@ -211,7 +215,7 @@ impl HistoryRecorder {
     }
 
     fn client_index(&mut self, name: &str) -> u32 {
-        // Symbol 0 is `ABSENT`, so names start at 1.
+        // Symbol 0 is reserved for the absent value, so interned names start at 1.
         let index = self.client_names.intern(name).0 - 1;
         if index as usize == self.open.len() {
             self.open.push(0);

@@ -130,13 +130,14 @@ pub fn decode_as(scheme: IdScheme, id: u128) -> DecodedId {
     let is_plausible = match scheme {
         // Real counters do not get this large.
         IdScheme::Increment => id < 1 << 40,
-        // Requires a nonzero shard.
+        // Requires a nonzero shard ID, which lies above a 10-bit type and a 36-bit counter.
         IdScheme::Composite => id >= 1 << 46,
         IdScheme::Uuid4 => true,
         IdScheme::Uuid7 | IdScheme::Ulid => {
             timestamp.is_some_and(|millis| PLAUSIBLE_TIMES.contains(&millis))
         }
         IdScheme::Snowflake | IdScheme::Discord | IdScheme::Instagram => {
+            // Any small integer would decode to a time on the first day of the scheme's epoch.
             scheme.components(id).time > day_millis
                 && timestamp.is_some_and(|millis| PLAUSIBLE_TIMES.contains(&millis))
         }

@@ -59,6 +59,7 @@ pub struct IdGenerator {
     sequence: u64,
     /// `sequence` at the start of the millisecond, to detect wraparound.
     first_sequence: u64,
+    /// Random component of the last UUIDv7 or ULID.
     random: u128,
 }
 
@@ -80,7 +81,8 @@ impl IdGenerator {
         }
     }
 
-    /// Restores the counter of a counter-based scheme. Time-based schemes are unaffected.
+    /// Restores the counter of auto-increment and composite (shard, type and counter) IDs. Other
+    /// schemes are unaffected.
     #[must_use]
     pub const fn with_issued(mut self, issued: u64) -> Self {
         if matches!(self.scheme, IdScheme::Increment | IdScheme::Composite) {
@@ -110,6 +112,7 @@ impl IdGenerator {
     pub fn generate(&mut self, now_millis: u64, rng: &mut Rng) -> Result<u128, GenerateError> {
         let fields = self.scheme.fields();
         let max_nodes = self.scheme.max_nodes();
+        // Zero means that the scheme has no node field.
         if max_nodes > 0 && self.node >= max_nodes {
             return Err(GenerateError::NodeOutOfRange);
         }
@@ -235,6 +238,7 @@ mod tests {
 
     #[test]
     fn clock_regression_follows_policy() {
+        // Returns the first ID and the result after the clock moves back by 7 ms.
         let generate = |regression_policy| {
             let mut generator = IdGenerator::new(IdScheme::Snowflake, 1, regression_policy);
             let mut rng = rng();

@@ -1,7 +1,7 @@
 //! Snowflake IDs: timestamp, machine and sequence in 64 bits, sortable by time across machines.
 //!
-//! Each machine can generate 4,096 IDs per millisecond. Following a clock that moved backwards
-//! produces duplicates.
+//! Each machine can generate 4,096 IDs per millisecond. A generator can produce duplicates if its
+//! clock moves backwards. Epochs are in Unix milliseconds.
 
 use super::layout::{BitField, FieldRole};
 
@@ -42,6 +42,7 @@ mod tests {
 
     #[test]
     fn encodes_first_second_of_epoch() {
+        // `node` concatenates the two 5-bit node fields: datacenter 1 and worker 2.
         let parts =
             IdComponents { time: 1_000, node: 32 + 2, sequence: 3, ..IdComponents::default() };
         assert_eq!(pack(TWITTER, parts), 4_194_443_267);

@@ -77,6 +77,7 @@ mod tests {
     fn encodes_rfc_examples() {
         let random = 0x9191_08f7_52d1_3320_5bac_f847_db41_48a8_u128;
         // Appendix A.3 gives 16 random bytes; the version and the variant are written over them.
+        // Dropping those 6 bits leaves the 48, 12 and 62 bits of the three random fields.
         let random_bits =
             (random >> 80) << 74 | (random >> 64 & 0xfff) << 62 | random & ((1 << 62) - 1);
         let v4 = pack(V4_FIELDS, IdComponents { random: random_bits, ..IdComponents::default() });

@@ -20,6 +20,7 @@ impl Engine {
             self.roll_back(id);
         }
         if !self.is_active(id) {
+            // An abort that happened between statements has not been reported to the client yet.
             let pending_failure = self.transactions[id.index()].pending_failure.take();
             return pending_failure.map_or(
                 StatementStatus::Done(StatementOutput::Ended { committed: false }),
@@ -55,6 +56,7 @@ impl Engine {
         self.transactions[id.index()].state = TxnState::Committed(self.last_commit_ts);
         self.release_locks(id);
         if self.bugs.has(Bug::EarlyGc) {
+            // This planted bug discards versions that open snapshots still need.
             self.prune_versions(self.last_commit_ts);
         }
         StatementStatus::Done(StatementOutput::Ended { committed: true })
@@ -106,8 +108,8 @@ impl Engine {
                 row.versions.retain(|version| version.writer != id);
                 row.versions.push(version);
             });
-            self.access_log
-                .record(id, AccessKind::Write(row_id.0, self.last_version_id, last.value));
+            let (key, _incarnation) = row_id;
+            self.access_log.record(id, AccessKind::Write(key, self.last_version_id, last.value));
         }
     }
 

@@ -26,7 +26,7 @@ struct JournalEntry {
     writes: Vec<(Key, [Option<Value>; 2])>,
 }
 
-/// Statements of retained transactions, and the reports not yet taken.
+/// Statements of the transactions that have not been pruned, and the reports not yet taken.
 #[derive(Clone, Debug, Default)]
 pub(super) struct StatementJournal {
     entries: BTreeMap<TransactionId, Vec<JournalEntry>>,
@@ -142,6 +142,7 @@ impl Engine {
         if self.journal.is_none() {
             return;
         }
+        // Search the wait-for graph breadth-first; `paths[path_index..]` is the queue.
         let mut paths: Vec<Vec<TransactionId>> =
             blockers.iter().map(|it| Vec::from([id, *it])).collect();
         let mut path_index = 0;
@@ -149,6 +150,7 @@ impl Engine {
             let Some(path) = paths.get(path_index).cloned() else { return };
             let last = path[path.len() - 1];
             let mut next_blockers = self.locks.waits_for(last);
+            // A statement that bypasses the lock table records its blocker itself.
             if let Some(active_statement) = &self.transactions[last.index()].active_statement
                 && !self.takes_locks(last, active_statement.statement)
             {
@@ -171,7 +173,7 @@ impl Engine {
         }
     }
 
-    /// Reports that `older` needed a row locked by `id`.
+    /// Wound-wait: reports that `id` was aborted because `older` needed a row that it had locked.
     pub(super) fn report_wound(&mut self, id: TransactionId, older: TransactionId) {
         let Some(journal) = &mut self.journal else { return };
         let key = self.transactions[older.index()].current_key;

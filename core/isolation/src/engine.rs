@@ -1,5 +1,7 @@
 //! The transaction engine: begins transactions, dispatches statements, and suspends and resumes
 //! waiters.
+//!
+//! `Bug` variants are planted bugs, which can be enabled to show that the checkers detect them.
 
 use super::access::{Access, AccessLog, VersionId};
 use super::bug::{Bug, Bugs};
@@ -44,6 +46,7 @@ pub struct Engine {
     /// Transactions aborted while blocked, to be reported by `resume_next`.
     pub(super) aborted_waiters: Vec<(TransactionId, TxnError)>,
     pub(super) deadlock_policy: DeadlockPolicy,
+    /// Records statements for conflict reports, if enabled.
     pub(super) journal: Option<StatementJournal>,
     /// Versions superseded at or before this timestamp may have been garbage-collected.
     pub(super) gc_watermark: u64,
@@ -120,6 +123,7 @@ impl Engine {
         }
         let rules = transaction.level.rules();
         if rules.first_writer_wins {
+            // Reads see the latest commits; the original snapshot still decides write conflicts.
             transaction.read_ts = Some(last_commit_ts);
         } else if rules.read_policy == ReadPolicy::StatementSnapshot
             || self.bugs.has(Bug::SnapshotPerStatement)
@@ -200,7 +204,7 @@ impl Engine {
         let mut snapshots = core::mem::take(&mut self.row_snapshots);
         snapshots.retain(|(txn, ..)| self.is_open(*txn));
         let existing =
-            snapshots.iter().find(|(txn, row_key, _)| (*txn, *row_key) == (id, key)).map(|it| it.2);
+            snapshots.iter().find(|(txn, row_key, _)| (*txn, *row_key) == (id, key)).map(|(.., first_access_ts)| *first_access_ts);
         snapshots.extend(existing.is_none().then_some((id, key, self.last_commit_ts)));
         self.row_snapshots = snapshots;
         existing.unwrap_or(self.last_commit_ts)
@@ -231,7 +235,7 @@ impl Engine {
                 return false;
             };
             if self.takes_locks(*id, active_statement.statement) {
-                // A lock that was granted meanwhile can turn a wait into a forbidden one.
+                // A lock granted meanwhile can create a wait that wound-wait or wait-die forbids.
                 let blockers = self.locks.waits_for(*id);
                 return blockers.is_empty() || self.forbidden_wait(*id, &blockers).is_some();
             }
@@ -247,6 +251,7 @@ impl Engine {
         Some((id, self.run_statement(id, *active_statement)))
     }
 
+    /// Like `is_active`, but also false once the client has called commit or abort.
     #[must_use]
     pub fn is_open(&self, id: TransactionId) -> bool {
         self.transactions
@@ -271,8 +276,9 @@ impl Engine {
         txn.level == IsolationLevel::Serializable && txn.read_only != Some(SnapshotSafety::Safe)
     }
 
-    /// Rolls back immediately, to the last savepoint where the level supports that. The client must
-    /// still end the transaction or roll back to a savepoint.
+    /// Rolls back the whole transaction, unless it has a savepoint and its level treats every
+    /// statement error as fatal, as PostgreSQL does; then only later work is undone. The client
+    /// must still end the transaction or roll back to a savepoint.
     pub(super) fn fail(&mut self, id: TransactionId, failure: TxnError) -> StatementStatus {
         match failure {
             TxnError::ConcurrentUpdate(other) | TxnError::Locked(other) | TxnError::Died(other) => {

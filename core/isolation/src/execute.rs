@@ -1,5 +1,8 @@
 //! Statement execution without a lock table: as in PostgreSQL, an uncommitted version locks its
-//! row.
+//! row. `run_statement` hands off statements that need the lock table or timestamp ordering.
+//!
+//! A `RowId` is `(key, incarnation)`: re-inserting a deleted key creates a row with the next
+//! incarnation. A version whose value is `None` is a tombstone.
 
 use super::access::AccessKind;
 use super::bug::Bug;
@@ -124,6 +127,7 @@ impl Engine {
             return self.fail(id, TxnError::SerializationFailure);
         }
         let incarnation = same_key().last().map_or(0, |((_, incarnation), _)| incarnation + 1);
+        // Optimistic writers of a key all use the same row.
         let incarnation = if optimistic { 0 } else { incarnation };
         if self.access_log.is_enabled() {
             active_statement.read_versions =
@@ -153,7 +157,7 @@ impl Engine {
     pub(super) fn apply_to_row(
         &mut self,
         id: TransactionId,
-        (row_id, version_id): (RowId, u64),
+        (row_id, version_id): (RowId, VersionId),
         active_statement: &mut ActiveStatement,
     ) -> Result<(), TxnError> {
         let optimistic = self.rules(id).write_policy == WritePolicy::Optimistic;
@@ -251,8 +255,9 @@ impl Engine {
         row_id: RowId,
         (old, new): (Option<Value>, Option<Value>),
     ) -> Result<(), TxnError> {
+        let (key, incarnation) = row_id;
         self.last_version_id += 1;
-        self.has_reinserted_keys |= row_id.1 > 0;
+        self.has_reinserted_keys |= incarnation > 0;
         let version = Version { value: new, writer: id, id: self.last_version_id };
         let position = self.rows.find_or_insert(row_id);
         let version_count = self.rows.update_at(position, |row| {
@@ -267,12 +272,13 @@ impl Engine {
         if txn.touched_rows.last() != Some(&row_id) {
             txn.touched_rows.push(row_id);
         }
-        self.access_log.record(id, AccessKind::Write(row_id.0, version.id, new));
+        self.access_log.record(id, AccessKind::Write(key, version.id, new));
         if let Some(journal) = &mut self.journal {
-            journal.record_write(id, row_id.0, [old, new]);
+            journal.record_write(id, key, [old, new]);
         }
+        // `on_write` returns false if serializable snapshot isolation (SSI) must abort the writer.
         if self.is_ssi_tracked(id)
-            && !self.ssi.on_write(id, row_id.0, (old, new), &self.transactions)
+            && !self.ssi.on_write(id, key, (old, new), &self.transactions)
         {
             return Err(TxnError::SerializationFailure);
         }

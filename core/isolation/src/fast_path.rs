@@ -2,6 +2,8 @@
 //!
 //! Everything else, and every statement while the access log is enabled, takes the general path. A
 //! differential test compares the two.
+//!
+//! A *frozen* transaction is old enough that its writes are visible to every snapshot.
 
 use super::bug::Bugs;
 use super::engine::Engine;
@@ -56,7 +58,8 @@ impl Engine {
         if assignment.is_some() && newest.is_locked {
             return None;
         }
-        // The latest version is visible, so there are no invisible writers.
+        // The latest version is visible, so the list of invisible writers is empty. The SSI hooks
+        // return false if the transaction must abort.
         if tracks_read && !self.ssi.on_read(id, Filter::Key(key), &[], &self.transactions) {
             return Some(self.fail(id, TxnError::SerializationFailure));
         }
@@ -66,7 +69,9 @@ impl Engine {
             )]))));
         };
         let new_value = assignment.apply(value);
-        self.update_row(id, (key, 0), position, new_value);
+        // No key has been deleted and reinserted, so every row is its key's first incarnation.
+        let incarnation = 0;
+        self.update_row(id, (key, incarnation), position, new_value);
         if tracked
             && !self.ssi.on_write(id, key, (Some(value), Some(new_value)), &self.transactions)
         {

@@ -14,6 +14,7 @@ impl Engine {
     /// the number of versions removed since the last call.
     pub fn collect_garbage(&mut self) -> usize {
         let watermark = self.prune_transactions();
+        // `pruned_versions` counts the versions that writers have removed inline.
         core::mem::take(&mut self.pruned_versions) + self.prune_versions(watermark)
     }
 
@@ -33,7 +34,8 @@ impl Engine {
         Some((holder, committed_later.map(|(id, _)| id).collect()))
     }
 
-    /// Prunes the transaction table and dependent state. Returns the oldest active snapshot.
+    /// Prunes the transaction table and dependent state. Returns the watermark: the oldest active
+    /// snapshot, or the last commit timestamp if there is none.
     fn prune_transactions(&mut self) -> u64 {
         let watermark =
             self.oldest_snapshot().map_or(self.last_commit_ts, |(snapshot, _)| snapshot);
@@ -74,6 +76,7 @@ impl Engine {
                 TxnState::Active | TxnState::Aborted => false,
             };
         let mut removed = 0;
+        // The candidates are rows that have superseded versions or only a tombstone.
         self.gc_candidates.sort();
         self.gc_candidates.dedup();
         let rows = &mut self.rows;

@@ -133,6 +133,7 @@ pub(super) struct IsolationRules {
 }
 
 impl IsolationLevel {
+    /// Whether a transaction can continue after one of its statements fails.
     #[must_use]
     pub fn survives_statement_error(self) -> bool {
         let rules = self.rules();

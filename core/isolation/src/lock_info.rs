@@ -41,6 +41,7 @@ impl Engine {
         }
         for id in self.wait_queue.iter().copied().filter(uses_implicit_locks) {
             let waiter = &self.transactions[id.index()];
+            // A read-only waiter is waiting for a safe snapshot, not for a row.
             locks.extend(waiter.read_only.is_none().then(|| lock(id, waiter.current_key, false)));
         }
         locks

@@ -42,11 +42,12 @@ pub(super) struct LockTable(Vec<LockRequest>);
 
 /// True if two locks of different transactions cannot be held at once.
 fn conflicts(left: (LockTarget, LockMode), right: (LockTarget, LockMode)) -> bool {
-    match (left.0, right.0) {
+    let ((left_target, left_mode), (right_target, right_mode)) = (left, right);
+    match (left_target, right_target) {
         (LockTarget::Row(left_key), LockTarget::Row(right_key)) => {
-            let compatible = match left.1.max(right.1) {
+            let compatible = match left_mode.max(right_mode) {
                 LockMode::Shared => true,
-                LockMode::Update => left.1 != right.1,
+                LockMode::Update => left_mode != right_mode,
                 LockMode::Exclusive => false,
             };
             left_key == right_key && !compatible
@@ -250,9 +251,10 @@ mod tests {
         assert!(locks.acquire(t1, (LockTarget::Row(1), LockMode::Update), false).is_empty());
         assert_eq!(locks.acquire(t2, (LockTarget::Row(1), LockMode::Update), false), [t1]);
         assert!(locks.acquire(t3, (LockTarget::Row(1), LockMode::Shared), false).is_empty());
-        // The upgrade skips `t2`, which is waiting for `one`.
+        // The upgrade skips `t2`, which is waiting for `t1`.
         assert_eq!(locks.acquire(t1, (LockTarget::Row(1), LockMode::Exclusive), false), [t3]);
         locks.cancel_waits(t1);
+        // With `strict_fifo`, the same upgrade also queues behind `t2`.
         assert_eq!(locks.acquire(t1, (LockTarget::Row(1), LockMode::Exclusive), true), [t2, t3]);
     }
 }

@@ -1,4 +1,7 @@
 //! Lock-based execution: statements lock the rows they scan and act on the latest versions.
+//!
+//! Rows are addressed by `(key, incarnation)`. Under locking, re-inserting a deleted key reuses its
+//! row, so the incarnation is always 0.
 
 use super::engine::Engine;
 use super::level::{IsolationRules, LockScope, ReadPolicy, WritePolicy};
@@ -166,8 +169,9 @@ impl Engine {
         };
         let missing = keys.into_iter().filter(|key| !self.rows.contains_key(&(*key, 0)));
         gaps.extend(missing.map(|key| self.gap(key)));
+        let strict_fifo = false;
         for (low, high) in gaps {
-            self.locks.acquire(id, (LockTarget::Gap { low, high }, mode), false);
+            self.locks.acquire(id, (LockTarget::Gap { low, high }, mode), strict_fifo);
         }
     }
 
@@ -184,7 +188,8 @@ impl Engine {
         {
             return Err(Interruption::Blocked(Vec::from([other])));
         }
-        let blockers = self.locks.acquire(id, (target, mode), self.rules(id).innodb_locking);
+        let strict_fifo = self.rules(id).innodb_locking;
+        let blockers = self.locks.acquire(id, (target, mode), strict_fifo);
         if blockers.is_empty() { Ok(()) } else { Err(Interruption::Blocked(blockers)) }
     }
 
@@ -244,10 +249,11 @@ impl Engine {
         }
         if plan.scope == LockScope::Ranges && !filter.is_point_lookup() {
             let (before, _) = self.gap(key);
+            let strict_fifo = false;
             self.locks.acquire(
                 id,
                 (LockTarget::Gap { low: before, high: key }, plan.scan_mode),
-                false,
+                strict_fifo,
             );
         }
         let Some(newest) = self.current_version(key) else {
@@ -273,6 +279,7 @@ impl Engine {
                 Statement::Delete(_) => None,
                 _ => {
                     active_statement.result_rows.push((key, value));
+                    // A short lock is released as soon as the row has been read.
                     if plan.scope == LockScope::Short && !already_held {
                         self.locks.release(id, target, plan.scan_mode);
                     }
@@ -339,6 +346,7 @@ impl Engine {
         mut active_statement: ActiveStatement,
         blockers: &[TransactionId],
     ) -> StatementStatus {
+        // Wait-die and wound-wait prevent deadlocks by forbidding some waits, by transaction age.
         if let Some(other) = self.forbidden_wait(id, blockers) {
             return self.abort_younger(id, active_statement, other);
         }

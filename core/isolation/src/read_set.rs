@@ -30,7 +30,7 @@ pub(super) struct ReadSet {
     last_predicate_read: u64,
 }
 
-/// Fibonacci hashing. Callers complement row values to separate them from equal keys.
+/// Fibonacci hashing. Callers pass `!value` for a row value, so it does not hash like an equal key.
 fn bucket_of(value: i64) -> usize {
     ((value as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> (64 - BUCKET_BITS)) as usize
 }

@@ -2,6 +2,8 @@
 //!
 //! A page stores IDs, latest-version summaries and version chains in separate arrays, because most
 //! statements need only the first two.
+//!
+//! A `RowId` is `(key, incarnation)`. Re-inserting a deleted key creates a new incarnation.
 
 use super::row::{Row, RowId};
 use super::{Key, TransactionId, Value};
@@ -25,6 +27,7 @@ impl LatestVersion {
     fn from_row(row: &Row) -> Self {
         let latest = row.versions.last();
         let value = latest.and_then(|version| version.value);
+        // A row without versions gets a placeholder writer.
         let writer = latest.map_or(TransactionId(u32::MAX), |version| version.writer);
         Self {
             writer,
@@ -132,7 +135,8 @@ impl RowStore {
     }
 
     pub(super) fn contains_key(&self, id: &RowId) -> bool {
-        self.find(id).2
+        let (_, _, exists) = self.find(id);
+        exists
     }
 
     pub(super) fn find_or_insert(&mut self, id: RowId) -> RowPosition {

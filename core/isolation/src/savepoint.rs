@@ -36,6 +36,8 @@ impl Engine {
         let Some(transaction) = self.transactions.get_mut(id.index()) else {
             return StatementStatus::Failed(TxnError::InvalidState);
         };
+        // `ended` means that the client has committed or aborted. The database may abort the
+        // transaction earlier, which shows only in `state`.
         if transaction.ended || transaction.active_statement.is_some() {
             return StatementStatus::Failed(TxnError::InvalidState);
         }
@@ -88,7 +90,8 @@ impl Engine {
                 row.versions.retain(|version| {
                     let keep = version.writer != id || version.id < start_version;
                     if !keep {
-                        undone.push((row_id.0, version.id));
+                        let (key, _) = row_id;
+                        undone.push((key, version.id));
                     }
                     keep
                 });
@@ -104,6 +107,7 @@ impl Engine {
             self.access_log.record(id, AccessKind::Undo(key, version_id));
         }
         for waiter in self.wait_queue.clone() {
+            // `held_since` is the latest version ID at the time that the blocker took the row.
             if let Some(active_statement) = &mut self.transactions[waiter.index()].active_statement
                 && active_statement.waits_for == Some(id)
                 && active_statement.held_since >= start_version

@@ -44,7 +44,7 @@ pub(super) struct SsiTracker {
     edges: BTreeMap<TransactionId, RwEdges>,
     /// Pivots that must abort at their next operation.
     doomed: Vec<TransactionId>,
-    /// Set by `Bug::TwoCyclesOnly`.
+    /// A planted bug, `Bug::TwoCyclesOnly`: detects a dangerous structure only if T1 equals T3.
     pub(super) two_cycles_only: bool,
 }
 
@@ -248,6 +248,7 @@ impl Engine {
         (key, row): (Key, &Row),
         writers: &mut Vec<TransactionId>,
     ) {
+        // A frozen writer is so old that every snapshot sees its versions.
         if row.versions.last().is_some_and(|last| self.transactions.is_frozen(last.writer)) {
             return;
         }

@@ -94,6 +94,7 @@ pub enum Assignment {
     By(Value),
 }
 
+// Implements `Hash` with fixed variant tags, which keeps trace hashes stable.
 tagged!(Assignment { 0 To(payload), 1 By(payload) });
 
 impl Assignment {

@@ -28,7 +28,8 @@ const LEVELS: [IsolationLevel; 3] =
 ///
 /// Schedules look like `T1 read 1; T2 update 1=12; T1 commit` and start from the rows `1=10` and
 /// `2=20`. A filter is a key, a key range (`2..4`), `*`, `value:20` or `multiple-of:3`. The outcome
-/// `T2:ok` means that T2's blocked statement resumed and succeeded.
+/// `T2:ok` means that T2's blocked statement resumed and succeeded. In an update, `=` sets the
+/// value and `+` adds to it.
 struct Schedule {
     engine: Engine,
     outcomes: Vec<String>,
@@ -163,6 +164,7 @@ impl Schedule {
 
 #[test]
 fn hermitage_matches_postgresql() {
+    // Each case has one expected string per entry of `LEVELS`.
     for (name, steps, expected) in [
         (
             "g0",
@@ -339,6 +341,7 @@ fn gc_keeps_visible_versions() {
         "1=10,2=20"
     );
     engine.commit(old_reader);
+    // Row 1 has five superseded versions, and row 2 has one deleted version.
     assert_eq!(engine.collect_garbage(), 6);
     assert_eq!(engine.rows(), [(1, 4)]);
 }

@@ -1,11 +1,14 @@
 //! Multi-version timestamp ordering, after CockroachDB.
 //!
 //! A serializable transaction commits at its snapshot timestamp, unless it writes a key that was
-//! read at that timestamp or later. It is then pushed past all commits and must refresh its reads.
+//! read at that timestamp or later. It is then *pushed*: it gets a timestamp after all commits, and
+//! must *refresh* its reads, that is, check that they are still valid at that timestamp.
 //! Readers wait for write intents with earlier timestamps.
 //!
 //! Weaker levels share the write path: a statement finds all its rows, then writes once none is
 //! locked.
+//!
+//! A `RowId` is a key and an incarnation number. Rows inserted here always have incarnation 0.
 
 use super::bug::Bug;
 use super::engine::Engine;
@@ -53,8 +56,8 @@ impl Engine {
         };
         let changes = match changes {
             Ok(changes) => changes,
-            Err(Interruption::Blocked(other)) if rules.no_wait => {
-                return self.fail(id, TxnError::Locked(other.0));
+            Err(Interruption::Blocked((holder, _))) if rules.no_wait => {
+                return self.fail(id, TxnError::Locked(holder));
             }
             Err(Interruption::Blocked(other)) => return self.wait(id, active_statement, other),
             Err(Interruption::Failed(failure)) => return self.fail(id, failure),
@@ -113,7 +116,7 @@ impl Engine {
     }
 
     /// A conflicting holder in the lock table, which YugabyteDB's serializable level uses. Such
-    /// locks last until the transaction ends.
+    /// locks last until the transaction ends. They belong to no row version, so the version is 0.
     fn lock_table_blocker(
         &self,
         id: TransactionId,

@@ -36,11 +36,12 @@ pub(super) struct ActiveStatement {
     pub(super) result_rows: Vec<(Key, Value)>,
     pub(super) affected_rows: u32,
     pub(super) waits_for: Option<TransactionId>,
-    /// The version since which `waits_for` has held the row.
+    /// The latest version ID when the blocker (`waits_for`) took the row. It tells whether the
+    /// blocker's rollback to a savepoint releases the row.
     pub(super) held_since: VersionId,
-    /// `waits_for` released the row by rolling back to a savepoint.
+    /// The blocker released the row by rolling back to a savepoint.
     pub(super) lock_released: bool,
-    /// Input to the access log.
+    /// Versions read so far, which are logged for the isolation checker.
     pub(super) read_versions: Vec<(RowId, VersionId)>,
     /// The last key that a locking scan finished.
     pub(super) cursor: Option<Key>,
@@ -91,11 +92,11 @@ pub(super) struct Transaction {
     pub(super) savepoints: Vec<Savepoint>,
     /// A statement failed, but work before the last savepoint is intact.
     pub(super) has_failed: bool,
-    /// For a retry, the attempt whose age deadlock prevention uses.
+    /// For a retry, the original transaction. Wound-wait and wait-die use its age.
     pub(super) first_attempt: Option<TransactionId>,
     /// An abort between statements, reported to the next one.
     pub(super) pending_failure: Option<TxnError>,
-    /// Set if declared read-only.
+    /// Set if declared read-only. Tracks whether the snapshot is safe from SSI anomalies.
     pub(super) read_only: Option<SnapshotSafety>,
     /// The key that the current statement is processing or waiting on.
     pub(super) current_key: Key,

@@ -65,7 +65,8 @@ impl TxnTable {
     }
 
     /// Drops finished transactions from the front. Stops at the first one that was concurrent with
-    /// a live transaction, that is, one still active or committed after `watermark`.
+    /// a live transaction, that is, one still active or committed after `watermark` (the oldest
+    /// active snapshot).
     pub(super) fn prune(&mut self, watermark: u64) {
         let is_live = |txn: &&Transaction| match txn.state {
             TxnState::Active => true,
@@ -82,6 +83,7 @@ impl TxnTable {
             TxnState::Committed(commit_ts) => {
                 commit_ts < horizon || commit_ts == horizon && !is_timestamp_ordered(txn)
             }
+            // An aborted transaction is kept until its client has called commit or abort.
             TxnState::Aborted => txn.ended,
         };
         while self.retained.front().is_some_and(can_prune) {
@@ -104,6 +106,7 @@ impl IndexMut<usize> for TxnTable {
         match index.checked_sub(self.first_retained).filter(|index| *index < self.retained.len()) {
             Some(index) => &mut self.retained[index],
             None => {
+                // Writes to a pruned ID go to the placeholder. Reset it to discard earlier ones.
                 self.frozen = Self::frozen();
                 &mut self.frozen
             }

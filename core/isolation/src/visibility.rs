@@ -1,4 +1,7 @@
 //! MVCC visibility and snapshot scans.
+//!
+//! A `RowId` is `(key, incarnation)`: re-inserting a deleted key makes a new row. A transaction is
+//! frozen once it is pruned from the transaction table; its writes are then visible to everyone.
 
 use super::access::VersionId;
 use super::bug::{Bug, Bugs};
@@ -13,7 +16,8 @@ use super::{Filter, Key, TransactionId, Value};
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
 
-/// `Bug::TwoOracles`: delay, in commits, before the other oracle's commits become visible.
+/// The planted bug `Bug::TwoOracles` uses two unsynchronized timestamp oracles. This is the delay,
+/// in commits, before the other oracle's commits become visible.
 const ORACLE_LAG: u64 = 2;
 
 #[derive(Clone, Copy)]
@@ -197,7 +201,7 @@ impl Engine {
         (key, _): &RowId,
         row: &Row,
     ) -> Option<Value> {
-        // A writer matters only if some version matches.
+        // For SSI, an invisible writer matters only if some version of the row matches the filter.
         let may_match = |filter| match filter {
             Filter::Value(wanted) => row.versions.iter().any(|it| it.value == Some(wanted)),
             filter => filter.covers_key(*key),

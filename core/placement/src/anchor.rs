@@ -20,6 +20,7 @@ pub struct Anchor {
     location: Vec<u32>,
     /// Stack of removed buckets (R).
     removed: Vec<u32>,
+    /// The node that owns each bucket; `NO_OWNER` for a removed bucket.
     nodes: Vec<NodeId>,
     /// Number of working buckets (N).
     working_count: u32,
@@ -118,8 +119,10 @@ impl Placement for Anchor {
                 return owners;
             }
             owners.add(self.nodes[self.bucket(key) as usize]);
+            // Rehash for the next replica. The constant is an arbitrary salt.
             key = mix(key ^ 0x616e_6368);
         }
+        // If rehashing found too few distinct nodes, take the rest in bucket order.
         owners.fill(&self.working_nodes(), 0, wanted);
         owners
     }

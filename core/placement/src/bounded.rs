@@ -7,6 +7,8 @@
 //!
 //! The paper assumes distinct keys. Here rows with the same shard key stay together. If no node has
 //! room for them all, the least loaded node takes them and exceeds the bound.
+//!
+//! A key's `position` is its hash, which locates it on the ring.
 
 use super::keys::KeySet;
 use super::ring::Ring;
@@ -325,7 +327,7 @@ impl Placement for Bounded {
     }
 
     fn join(&mut self, spec: &NodeSpec<'_>) {
-        // Weights are ignored: all nodes share one bound.
+        // All nodes share one bound, so each gets the default weight (in hundredths).
         self.ring.join(&NodeSpec { weight: 100, ..spec.clone() });
         self.loads.entry(spec.node).or_default();
     }
@@ -342,6 +344,7 @@ mod tests {
     use crate::keys::KeySetBuilder;
     use alloc::format;
 
+    /// Rebalances in small budgeted steps, and checks the result against one unlimited step.
     fn rebalance(ring: &mut Bounded, keys: &KeySet, assignments: &mut [NodeId]) {
         let (mut unbudgeted, mut expected) = (ring.clone(), assignments.to_vec());
         let mut progress = unbudgeted.begin_rebalance(&expected);

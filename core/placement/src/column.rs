@@ -19,11 +19,13 @@ pub struct Table {
     pub columns: Vec<u64>,
     pub rows: u64,
     pub page_bytes: u64,
+    /// Overhead of each row.
     pub header_bytes: u64,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Query {
+    /// Indices of the columns that the query reads.
     pub columns: Vec<usize>,
     pub access: AccessPattern,
     /// Share of all queries, in millionths.

@@ -1,4 +1,4 @@
-//! Directory-based sharding: a lookup table maps each tenant (a key's first part) to a node.
+//! Directory-based sharding: a table maps each tenant (a key's text before `:`) to a node.
 //!
 //! Tenants are initially assigned largest first to the least loaded node, and can be moved
 //! individually. Unlisted tenants are hashed. The table grows with the tenant count, and cached
@@ -42,6 +42,7 @@ impl Directory {
             sizes.entry(HashFunction::Xxh3.hash_bytes(tenant)).or_insert((0, tenant)).0 += 1;
         }
         let mut by_size: Vec<(u32, &[u8])> = sizes.into_values().collect();
+        // By descending key count, then by tenant name.
         by_size.sort_by(|a, b| (b.0, a.1).cmp(&(a.0, b.1)));
         let mut loads = self.loads();
         for (key_count, tenant) in by_size {
@@ -104,7 +105,7 @@ impl Placement for Directory {
         true
     }
 
-    /// Reuses the ring's index for fast lookups by hash.
+    /// Builds a temporary `Ring` from the entries, only for its fast exact lookup by hash.
     fn place_keys(
         &self,
         keys: &KeySet,
@@ -126,7 +127,8 @@ impl Placement for Directory {
     }
 
     fn memory_bytes(&self) -> u64 {
-        self.entries.values().map(|entry| 8 + entry.tenant.len() as u64).sum()
+        const ENTRY_OVERHEAD_BYTES: u64 = 8;
+        self.entries.values().map(|entry| ENTRY_OVERHEAD_BYTES + entry.tenant.len() as u64).sum()
     }
 
     fn join(&mut self, spec: &NodeSpec<'_>) {
@@ -186,6 +188,7 @@ struct NodeLoad {
 }
 
 fn least_loaded(loads: &mut [NodeLoad]) -> Option<&mut NodeLoad> {
+    // The factor preserves precision in the integer division.
     loads.iter_mut().min_by_key(|load| load.keys * 100_000 / load.weight)
 }
 
@@ -214,6 +217,7 @@ mod tests {
         let moved = |a: &Directory, b: &Directory| {
             keys.iter().filter(|key| owner(a, key) != owner(b, key)).count()
         };
+        // The nine keys of `t3` move, unless they were already on that node.
         assert!([0, 9].contains(&moved(&before, &directory)));
         directory.join(&spec(4));
         assert!((120_000..=200_000).contains(&directory.share_ppm(NodeId(4))));

@@ -1,4 +1,6 @@
 //! Explains a key lookup step by step, for display.
+//!
+//! A key's `position` is its 64-bit hash, and a ring's *points* are its nodes' tokens.
 
 use super::ring::HashSpace;
 use super::slots::hash_tag;
@@ -83,6 +85,7 @@ pub fn lookup_steps(map: &PlacementMap, key: HashedKey<'_>) -> Vec<(&'static str
             ));
         }
         PlacementMap::List(_) | PlacementMap::Directory(_) => {
+            // These strategies look up the text before the key's first colon, such as a tenant.
             let part = super::list::first_part(key.key);
             steps.push(("value", String::from_utf8_lossy(part).into_owned()));
         }

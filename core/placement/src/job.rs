@@ -9,8 +9,9 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
 
+/// Fewest keys placed between two budget checks.
 const MIN_BATCH: u64 = 256;
-/// Larger, because a directory builds an index per batch.
+/// Larger, because the directory strategy builds an index per batch.
 const MIN_DIRECTORY_BATCH: u64 = 65_536;
 const FIT_COST_PER_KEY: u64 = 16;
 
@@ -29,12 +30,13 @@ enum Stage {
         nodes: Rc<[(Rc<str>, u32)]>,
         next: usize,
     },
-    /// After an `initial` build, the strategy is also fitted to the keys.
+    /// Fills the lookup table, which only Maglev defers. After an `initial` build, a strategy that
+    /// depends on the key distribution is also fitted to the keys.
     BuildTable {
         initial: bool,
     },
     LookUpKeys,
-    /// Owners of duplicated keys assigned so far.
+    /// Assigns keys under bounded loads. Holds the owners of the duplicated keys assigned so far.
     AssignBounded(Vec<Option<NodeId>>),
     Rebalance(RebalanceProgress),
     Done,

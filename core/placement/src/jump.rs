@@ -47,8 +47,9 @@ impl Placement for Jump {
                 return owners;
             }
             owners.add(self.nodes[jump(key, len) as usize]);
-            key = mix(key ^ 0x6a75_6d70);
+            key = mix(key ^ 0x6a75_6d70); // The salt is "jump" in ASCII.
         }
+        // If rehashing found too few distinct nodes, take the rest in bucket order.
         owners.fill(&self.nodes, 0, count);
         owners
     }
@@ -62,6 +63,7 @@ impl Placement for Jump {
     }
 
     fn memory_bytes(&self) -> u64 {
+        // Four bytes for the bucket count and for each node ID.
         4 + 4 * self.nodes.len() as u64
     }
 

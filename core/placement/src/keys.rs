@@ -1,4 +1,4 @@
-//! Compact storage for many keys and their hashes.
+//! Compact storage for many keys and their hashes. A key's hash is its *position* on the hash ring.
 
 use super::HashedKey;
 use alloc::vec::Vec;

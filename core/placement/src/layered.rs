@@ -32,7 +32,7 @@ tagged!(PartitionMethod {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct PartitionLevel {
     pub column: Rc<str>,
-    /// Zero-based key part; `None` uses the whole key.
+    /// Zero-based index of the column among the key's parts; `None` uses the whole key.
     pub part: Option<u32>,
     pub method: PartitionMethod,
 }
@@ -102,6 +102,8 @@ impl Layered {
         self.table.partitions()
     }
 
+    /// The key's partition index: a mixed-radix number with one digit per level, wrapped around if
+    /// there are more than `MAX_PARTITIONS` combinations.
     #[must_use]
     pub fn partition(&self, key: &[u8]) -> usize {
         let mut number = 0_usize;
@@ -164,7 +166,7 @@ impl Placement for Layered {
             PartitionMethod::List(values) | PartitionMethod::Range(values) => {
                 values.iter().map(|v| v.len() as u64).sum()
             }
-            PartitionMethod::Hash(_) => 4,
+            PartitionMethod::Hash(_) => size_of::<u32>() as u64,
         });
         self.table.memory_bytes() + level_bytes.sum::<u64>()
     }

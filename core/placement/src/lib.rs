@@ -17,6 +17,9 @@
 //! | `List`, `Layered` | by policy | search | values |
 //! | `Directory` | by policy | search | one entry per tenant |
 //!
+//! N is the number of nodes and V the number of virtual nodes per node. `Skeleton` is hierarchical
+//! rendezvous hashing, and `Layered` is composite partitioning, such as by region and then by hash.
+//!
 //! Invariant: placement is deterministic. The same sequence of joins and leaves gives the same
 //! owners.
 //!
@@ -89,12 +92,13 @@ use keys::KeySet;
 use shardlab_base::NodeId;
 use shardlab_base::hash::HashFunction;
 
-/// Sentinel for a key, slot or partition that no node owns.
+/// Sentinel for a key, slot or partition that no node owns. `WORLD` is never a real node's ID.
 pub const NO_OWNER: NodeId = NodeId::WORLD;
 
 /// Limits the search for distinct replicas by rehashing; any still missing are taken in node order.
 const REHASH_ATTEMPTS_PER_REPLICA: usize = 64;
 
+/// A node as placement strategies see it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NodeSpec<'a> {
     pub node: NodeId,

@@ -22,8 +22,9 @@ pub fn part(key: &[u8], number: usize) -> &[u8] {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct List {
-    /// (value, node name) pairs.
+    /// The configured (value, node name) pairs. Each takes effect when its node joins.
     configured: Rc<[(Rc<str>, Rc<str>)]>,
+    /// The current owner of each listed value.
     values: Vec<(Rc<str>, NodeId)>,
     nodes: Vec<NodeId>,
 }
@@ -77,6 +78,7 @@ impl Placement for List {
     }
 
     fn memory_bytes(&self) -> u64 {
+        // Each entry holds a 4-byte node ID and the value.
         self.values.iter().map(|(value, _)| 4 + value.len() as u64).sum()
     }
 

@@ -182,7 +182,7 @@ impl Maglev {
     }
 
     fn begin_rebuild(&mut self) {
-        self.nodes.sort_by(|a, b| a.1.cmp(&b.1));
+        self.nodes.sort_by(|(_, left_name, _), (_, right_name, _)| left_name.cmp(right_name));
         let permutations: Vec<(u32, u32)> = self
             .nodes
             .iter()

@@ -1,4 +1,7 @@
 //! An enum over all placement strategies, so that a map can be cloned and compared.
+//!
+//! A key's *first part* is the text before its first colon. It is the listed value under list
+//! partitioning and the tenant under directory placement.
 
 use super::keys::KeySet;
 use super::layered::Layered;
@@ -18,17 +21,21 @@ pub enum PlacementMap {
     Modulo(Modulo),
     Ring(Ring),
     ManualRing(ManualRing),
+    /// A ring compatible with libketama or Cassandra.
     Preset(PresetRing),
     Rendezvous(Rendezvous),
+    /// Hierarchical rendezvous hashing.
     Skeleton(Skeleton),
     Jump(Jump),
     Maglev(Maglev),
     MultiProbe(MultiProbe),
+    /// Consistent hashing with bounded loads.
     Bounded(Bounded),
     Anchor(Anchor),
     Slots(Slots),
     Range(Range),
     List(List),
+    /// Composite partitioning, such as by region, then month, then hash.
     Layered(Layered),
     Directory(Directory),
 }

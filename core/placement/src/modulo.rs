@@ -31,7 +31,7 @@ impl Placement for Modulo {
     }
 
     fn memory_bytes(&self) -> u64 {
-        4 * self.nodes.len() as u64
+        size_of_val(self.nodes.as_slice()) as u64
     }
 
     fn join(&mut self, spec: &NodeSpec<'_>) {

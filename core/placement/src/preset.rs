@@ -61,6 +61,7 @@ impl PresetRing {
         };
     }
 
+    /// Builds libketama's ring, scaling its 32-bit points to 64-bit positions.
     fn ketama(&self) -> Ring {
         let servers: Vec<(&str, u64)> = self
             .nodes
@@ -101,7 +102,7 @@ impl Placement for PresetRing {
         let existing = self.nodes.iter_mut().find(|(node, ..)| *node == spec.node);
         let is_new = existing.is_none();
         match existing {
-            Some(existing) => existing.2 = spec.weight,
+            Some((_, _, weight)) => *weight = spec.weight,
             None => self.nodes.push((spec.node, spec.name.into(), spec.weight)),
         }
         match self.ring.space() {
@@ -112,7 +113,8 @@ impl Placement for PresetRing {
                 // A new token bisects the widest arc.
                 let mut points = self.ring.points().to_vec();
                 let mut previous = points.last().map_or(0, |(last, _)| *last);
-                // (length, midpoint)
+                // The widest arc's (length, midpoint). A single point's arc is the whole ring, so
+                // its midpoint is 2^63 away.
                 let mut widest = (0, 0);
                 for (point, _) in &points {
                     let arc = point.wrapping_sub(previous);
@@ -150,6 +152,7 @@ mod tests {
     #[test]
     fn ketama_point_count_matches_libketama() {
         let equal = [("10.0.1.1:11211", 600), ("10.0.1.2:11211", 600), ("10.0.1.3:11211", 600)];
+        // 3 servers with 40 digests of 4 points each.
         assert_eq!(ketama_points(&equal).len(), 480);
         assert_eq!(ketama_points(&[]).len(), 0);
         assert_eq!(ketama_points(&[("a", 0)]).len(), 0);

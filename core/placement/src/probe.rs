@@ -14,9 +14,12 @@ pub struct MultiProbe {
     probes: u32,
 }
 
+/// Number of hashes sampled to estimate each node's share of the keys.
 const SHARE_SAMPLES: u64 = 20_000;
-
+/// The ring's lookup index has at least `2^INDEX_BITS` buckets.
 const INDEX_BITS: u32 = 10;
+/// 2^64 divided by the golden ratio; spreads the probes of a key.
+const PROBE_STRIDE: u64 = 0x9e37_79b9_7f4a_7c15;
 
 impl MultiProbe {
     #[must_use]
@@ -43,16 +46,16 @@ impl MultiProbe {
     /// The probe position closest to its successor.
     #[must_use]
     pub fn best_probe(&self, position: u64) -> u64 {
-        let mut best = (u64::MAX, position);
+        let (mut best_distance, mut best_position) = (u64::MAX, position);
         for probe in 0..u64::from(self.probes) {
-            let candidate = mix(position.wrapping_add(probe.wrapping_mul(0x9e37_79b9_7f4a_7c15)));
+            let candidate = mix(position.wrapping_add(probe.wrapping_mul(PROBE_STRIDE)));
             let distance = self.ring.distance(candidate);
             // Break ties by position, independent of probe order.
-            if distance < best.0 || (distance == best.0 && candidate < best.1) {
-                best = (distance, candidate);
+            if (distance, candidate) < (best_distance, best_position) {
+                (best_distance, best_position) = (distance, candidate);
             }
         }
-        best.1
+        best_position
     }
 }
 
@@ -77,6 +80,7 @@ impl Placement for MultiProbe {
     }
 
     fn join(&mut self, spec: &NodeSpec<'_>) {
+        // Weights are ignored: the default of 100 gives every node exactly one point.
         self.ring.join(&NodeSpec { weight: 100, ..spec.clone() });
     }
 

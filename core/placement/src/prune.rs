@@ -1,6 +1,7 @@
 //! Partition pruning for a conjunction of column predicates.
 //!
-//! Each level is pruned by the conditions on its column. Hash levels are pruned only by equality.
+//! Partitioning is nested: each *level* subdivides the partitions of the previous one by a column,
+//! and is pruned by the conditions on that column. Hash levels are pruned only by equality.
 
 use super::layered::{PartitionLevel, PartitionMethod};
 use alloc::format;
@@ -17,6 +18,7 @@ pub enum ColumnPredicate {
     NotIn(Rc<[Rc<str>]>),
 }
 
+// Implements a stable `Hash`; the numbers tag the variants.
 tagged!(ColumnPredicate {
     0 In(values),
     1 AtLeast(min),
@@ -33,6 +35,7 @@ pub struct Condition {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PrunedLevel {
     pub column: Rc<str>,
+    /// The number of partitions at this level before pruning.
     pub total: u32,
     /// Index and name of each partition that may contain a match.
     pub remaining: Vec<(u32, String)>,
@@ -89,6 +92,7 @@ fn may_match(level: &PartitionLevel, partition: u32, predicate: &ColumnPredicate
         (PartitionMethod::Hash(_), _) => true,
         (PartitionMethod::List(values), predicate) => match values.get(partition as usize) {
             Some(value) => satisfies(value, predicate),
+            // The default partition holds all unlisted values.
             None => true,
         },
         (PartitionMethod::Range(starts), predicate) => {
@@ -159,13 +163,9 @@ impl PruningPlan {
 ///
 /// Returns a message describing the syntax error.
 pub fn parse_conditions(text: &str) -> Result<Vec<Condition>, String> {
-    let spaced = ["<=", ">=", "!=", "<", ">", "=", "(", ")", ","].iter().fold(
-        String::from(text),
-        |text, operator| match *operator {
-            "<" | ">" | "=" => text,
-            operator => text.replace(operator, &format!(" {operator} ")),
-        },
-    );
+    let spaced = ["<=", ">=", "!=", "(", ")", ","]
+        .into_iter()
+        .fold(String::from(text), |text, symbol| text.replace(symbol, &format!(" {symbol} ")));
     // Split off the single-character operators.
     let mut tokens: Vec<String> = Vec::new();
     for token in spaced.split_whitespace() {
@@ -249,13 +249,14 @@ pub fn parse_conditions(text: &str) -> Result<Vec<Condition>, String> {
 }
 
 #[cfg(test)]
-mod applicable {
+mod tests {
     use super::*;
 
     fn texts(values: &[&str]) -> Rc<[Rc<str>]> {
         values.iter().map(|value| Rc::from(*value)).collect()
     }
 
+    /// 128 partitions: 4 by region (with the default), times 4 by year, times 8 by user.
     fn levels() -> Vec<PartitionLevel> {
         alloc::vec![
             PartitionLevel {

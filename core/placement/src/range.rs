@@ -27,8 +27,9 @@ pub struct Range {
     ranges_per_node: usize,
 }
 
+/// Most keys retained in `sample`.
 const MAX_SIZE_SAMPLE: usize = 4_096;
-
+/// Approximate number of keys that are sorted to choose the initial split points.
 const SPLIT_SAMPLE_SIZE: usize = 50_000;
 
 impl Range {
@@ -58,7 +59,7 @@ impl Range {
         self.partitions.partition_point(|partition| &*partition.start <= key).saturating_sub(1)
     }
 
-    /// Bulk `find`. Compares 8-byte prefixes, and full keys only on ties.
+    /// `find` for the keys with the given indexes. Compares 8-byte prefixes, and full keys on ties.
     fn find_all<'k>(
         &'k self,
         keys: &'k KeySet,
@@ -131,6 +132,7 @@ impl Range {
         let load = |node: NodeId, weight: u32| {
             let owned =
                 self.partitions.iter().filter(|partition| partition.node == node).count() as u64;
+            // Scaling preserves precision in the integer division.
             owned * 100_000 / u64::from(weight)
         };
         let least_loaded = self.nodes.iter().min_by_key(|(node, weight)| load(*node, *weight));
@@ -223,14 +225,15 @@ impl Range {
                     .iter()
                     .find(|key| **key != last_retained)
                     .cloned();
+                // If there is no split key, the tail is one repeated hot key. Split that key off, so
+                // that the keys before it can move in a later iteration. Give up on the range if
+                // `node` already has over half of its quota or no key precedes the hot one.
                 if split_key.is_some_and(|key| self.split(&key)) {
                     self.partitions[index + 1].node = node;
                 } else if deficit * 2 < quota
                     || self.sample[end - sizes[index]] == last_retained
                     || !self.split(&last_retained)
                 {
-                    // If the split succeeded instead, the hot key is isolated and the keys before
-                    // it can move.
                     unsplittable.push(self.partitions[index].start.clone());
                 }
             } else {
@@ -278,6 +281,7 @@ impl Placement for Range {
     }
 
     fn memory_bytes(&self) -> u64 {
+        // Each range is charged a fixed 12 bytes plus its start key.
         self.partitions.iter().map(|partition| 12 + partition.start.len() as u64).sum()
     }
 

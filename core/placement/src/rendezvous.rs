@@ -1,8 +1,8 @@
 //! Rendezvous (highest random weight) hashing (Thaler and Ravishankar, 1998).
 //!
 //! Every node scores the key; the highest score owns it and the next ones hold replicas. Lookups
-//! are O(N). The weighted score -w / ln(u) makes shares proportional to weights (Schindelhauer and
-//! Schomaker, 2005).
+//! are O(N). With weight w and the hash scaled to u in (0, 1), the score -w / ln(u) makes shares
+//! proportional to weights (Schindelhauer and Schomaker, 2005).
 
 use super::keys::KeySet;
 use super::{HashedKey, NO_OWNER, NodeSpec, Owners, Placement};
@@ -157,6 +157,7 @@ impl Placement for Rendezvous {
     }
 
     fn memory_bytes(&self) -> u64 {
+        // An 8-byte seed, a 4-byte ID and a 4-byte weight per node.
         16 * self.nodes.len() as u64
     }
 

@@ -30,6 +30,7 @@ pub enum HashSpace {
     CassandraRandom,
 }
 
+// Implements `Hash` with a fixed tag per variant, which keeps trace hashes stable.
 tagged!(HashSpace {
     0 Hash64(function),
     1 Hash32(function),
@@ -55,8 +56,10 @@ impl HashSpace {
                 let [a, b, c, d, ..] = md5(hashed.key);
                 u64::from(u32::from_le_bytes([a, b, c, d])) << 32
             }
+            // Murmur3 tokens are signed; flipping the sign bit preserves their order.
             Self::Cassandra => HashFunction::Cassandra.hash_bytes(hashed.key) ^ 1 << 63,
             Self::CassandraRandom => {
+                // Tokens range from 0 to 2^127 inclusive.
                 (random_partitioner_token(hashed.key) >> 63).min(u128::from(u64::MAX)) as u64
             }
         }
@@ -253,6 +256,7 @@ impl Ring {
             return;
         }
         if (old_len + points.len()) * 2 > self.index.len() {
+            // The index would have fewer than two buckets per point, so it is rebuilt.
             self.entries.pop();
             self.entries.extend_from_slice(points);
             let (mut left, mut right, mut entry_index) =
@@ -270,6 +274,7 @@ impl Ring {
             self.rebuild_index();
             return;
         }
+        // The index is large enough: use it to find each insertion position, then patch it.
         let sentinel = self.entries[old_len];
         self.entries.resize(old_len + points.len() + 1, sentinel);
         let mut end = old_len;
@@ -296,6 +301,7 @@ impl Ring {
     }
 }
 
+/// `vnodes` scaled by `weight`, which is a percentage, and rounded to the nearest integer.
 #[must_use]
 pub fn point_count(vnodes: u32, weight: u32) -> u32 {
     ((u64::from(vnodes) * u64::from(weight) + 50) / 100).clamp(1, 100_000) as u32

@@ -67,7 +67,7 @@ impl Skeleton {
                     _ => mix((from as u64) << 32 | width as u64),
                 };
                 let hash = mix(key ^ seed);
-                // Skip the logarithm when one child dominates in both hash and weight.
+                // Avoid `score`, which takes a logarithm, if one child dominates in hash and weight.
                 let wins = best.is_none_or(|(best_hash, best_weight, _)| {
                     if hash > best_hash && weight >= best_weight {
                         true
@@ -99,8 +99,10 @@ impl Placement for Skeleton {
             if let Some(node) = self.descend(key) {
                 owners.add(node);
             }
+            // Rehash for the next replica. The salt is arbitrary ("skel" in ASCII).
             key = mix(key ^ 0x736b_656c);
         }
+        // Rehashing kept hitting the same nodes, so take any missing owners in leaf order.
         let nodes: Vec<NodeId> = self.nodes.iter().map(|(node, ..)| *node).collect();
         owners.fill(&nodes, 0, wanted);
         owners
@@ -124,7 +126,7 @@ impl Placement for Skeleton {
     fn join(&mut self, spec: &NodeSpec<'_>) {
         let seed = HashFunction::Xxh3.hash_bytes(spec.name.as_bytes());
         match self.nodes.iter_mut().find(|(node, ..)| *node == spec.node) {
-            Some(existing) => existing.2 = spec.weight.max(1),
+            Some((.., weight)) => *weight = spec.weight.max(1),
             None => self.nodes.push((spec.node, seed, spec.weight.max(1))),
         }
         self.rebuild_prefix_weights();

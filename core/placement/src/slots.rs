@@ -51,6 +51,7 @@ impl Slots {
         let count = self.table.partitions().len();
         match self.slot_hash {
             SlotHash::Redis => usize::from(crc16(hash_tag(key.key))) % count,
+            // Scales the key's 64-bit hash (`position`) to `0..count`.
             SlotHash::Even => ((u128::from(key.position) * count as u128) >> 64) as usize,
         }
     }

@@ -11,7 +11,7 @@ use shardlab_base::hash::tagged;
 pub enum Strategy {
     /// Hash modulo the number of nodes.
     Modulo,
-    /// Consistent hashing with `vnodes` points per node of weight 100.
+    /// Consistent hashing with `vnodes` points per node of the standard weight, 100.
     Ring {
         vnodes: u32,
         space: HashSpace,
@@ -27,6 +27,7 @@ pub enum Strategy {
     },
     Jump,
     Maglev {
+        /// Number of slots in the lookup table.
         size: u32,
     },
     MultiProbe {
@@ -38,9 +39,12 @@ pub enum Strategy {
         /// How far a node may exceed the mean load.
         slack_percent: u32,
     },
+    /// AnchorHash.
     Anchor {
+        /// Maximum number of nodes.
         capacity: u32,
     },
+    /// A fixed number of hash slots that are assigned to nodes, as in Redis Cluster.
     Slots {
         count: u32,
         slot_hash: SlotHash,
@@ -63,10 +67,11 @@ pub enum Strategy {
         /// The levels, the outermost first.
         levels: Rc<[PartitionLevel]>,
     },
-    /// A lookup table with one entry per tenant.
+    /// A lookup table with one entry per tenant, which is the first part of a key.
     Directory,
 }
 
+// Implements `Hash` with fixed variant tags.
 tagged!(Strategy {
     0 Modulo,
     1 Ring { vnodes, space },
@@ -106,6 +111,7 @@ pub struct PlacementCost {
 }
 
 impl PlacementCost {
+    /// The work to build the placement and place `keys` keys.
     #[must_use]
     pub fn initial(&self, keys: u64) -> u64 {
         self.build.saturating_add(keys.saturating_mul(self.lookup))
@@ -133,10 +139,11 @@ impl Strategy {
 
     #[must_use]
     pub fn estimate_cost(&self, nodes: u64) -> PlacementCost {
+        // Nodes join one by one, and the average join costs half as much as the last.
         let incremental =
             |change: u64, lookup| PlacementCost { build: nodes * change / 2, change, lookup };
         match self {
-            // Populating takes about log(size) random probes per slot.
+            // Populating takes about log(size) random probes per slot, budgeted as 40 units.
             Self::Maglev { size } => {
                 let fill = 40 * u64::from(*size) + nodes;
                 PlacementCost { build: fill, change: fill, lookup: TABLE_LOOKUP }

@@ -54,6 +54,7 @@ impl PartitionTable {
 
     #[must_use]
     pub fn memory_bytes(&self) -> u64 {
+        // Assumes 2 bytes per partition owner and 8 per (node, weight) pair.
         2 * self.partitions.len() as u64 + 8 * self.nodes.len() as u64
     }
 
@@ -65,7 +66,7 @@ impl PartitionTable {
 
     pub fn join(&mut self, node: NodeId, weight: u32) {
         match self.nodes.iter_mut().find(|(other, _)| *other == node) {
-            Some(existing) => existing.1 = weight.max(1),
+            Some((_, existing_weight)) => *existing_weight = weight.max(1),
             None => self.nodes.push((node, weight.max(1))),
         }
         self.rebalance();

@@ -55,8 +55,8 @@ impl<T> HintStore<T> {
     }
 
     /// Returns the hint's ID, or `None` if the store is full; a rejected hint must not count
-    /// towards a quorum. `ttl_start` may lie in the future, so that a hint that does count never
-    /// expires.
+    /// towards a quorum. If the hint does count towards a sloppy quorum, the caller can keep it
+    /// from expiring by passing a `ttl_start` in the future.
     pub fn store(
         &mut self,
         target: NodeId,

@@ -37,7 +37,7 @@ impl MerkleTree {
         tree
     }
 
-    /// Index of the leaf that covers `position`.
+    /// Index of the leaf that covers `position`, a key's token on the hash ring.
     #[must_use]
     pub fn leaf(&self, position: u64) -> u32 {
         // At depth 0 the shift would overflow.
@@ -120,6 +120,7 @@ mod tests {
             let depth = rng.below(11) as u32;
             let (mut left, mut right) = (MerkleTree::new(depth), MerkleTree::new(depth));
             let mut sets: [BTreeMap<u64, u64>; 2] = Default::default();
+            // Each tree gets 99 % of the entries, and then 1 % of those change.
             for _ in 0..rng.below(300) {
                 let (position, digest) = (rng.next_u64(), rng.next_u64());
                 for (set, tree) in sets.iter_mut().zip([&mut left, &mut right]) {

@@ -139,6 +139,7 @@ mod tests {
     fn each_fallback_is_used_once() {
         let location = |_| NodeLocation::default();
         let preference = PreferenceList::from_ring_walk((0..5).map(NodeId), location, &[(0, 3)]);
+        // Replicas 0 and 1 and fallback 3 are down, so only replica 0 gets a fallback: node 4.
         let targets = preference.sloppy_targets(|node| node.0 > 1 && node.0 != 3);
         let expected = [(NodeId(0), Some(NodeId(4))), (NodeId(1), None), (NodeId(2), None)];
         assert_eq!(targets, expected);

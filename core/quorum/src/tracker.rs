@@ -89,6 +89,7 @@ impl<V: Clone> QuorumTracker<V> {
     #[must_use]
     pub fn stale_replicas(&self) -> Vec<NodeId> {
         let merged = self.merged();
+        // `merge` returns whether it changed anything.
         let is_stale = |siblings: &Siblings<V>| siblings.clone().merge(&merged);
         self.responses().filter(|(_, siblings)| is_stale(siblings)).map(|(node, _)| node).collect()
     }
@@ -117,6 +118,7 @@ mod tests {
             let (nodes, required) = (rng.between(1, 5) as u32, rng.between(1, 6) as usize);
             let mut tracker: QuorumTracker<u32> =
                 QuorumTracker::new((0..nodes).map(NodeId), required);
+            // Whether each node's first response was a success.
             let mut model: BTreeMap<u32, bool> = BTreeMap::new();
             for _ in 0..12 {
                 let (node, succeeds) = (rng.below(7) as u32, rng.bernoulli(600_000));

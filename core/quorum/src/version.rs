@@ -214,9 +214,11 @@ mod tests {
             let mut histories = Histories::new();
             let mut replicas: Vec<Siblings<u32>> = alloc::vec![Siblings::default(); 3];
             let mut model: Vec<BTreeSet<u32>> = alloc::vec![BTreeSet::new(); 3];
+            // Each client has a causal context and, for the model, the set of writes it has seen.
             let mut clients = alloc::vec![(VersionVector::default(), BTreeSet::new()); 3];
             for write in 0..40 {
                 let (index, client) = (rng.below(3) as usize, rng.below(3) as usize);
+                // Write, merge from the next replica, or read.
                 match rng.below(3) {
                     0 => {
                         let (context, history) = &clients[client];
@@ -314,6 +316,7 @@ mod tests {
         replica_a.write(&empty, Actor(1), 1);
         let (context, mut replica_b) = (replica_a.context().clone(), replica_a.clone());
         // The delete is tried at two coordinators; only one has seen the value.
+        // The value 0 stands for its tombstone.
         assert!(replica_a.apply(&context, delete, 0) && replica_b.apply(&empty, delete, 0));
         assert_eq!(replica_a.context(), replica_b.context());
         assert!(!replica_a.clone().merge(&replica_b) && replica_b.merge(&replica_a));

@@ -10,7 +10,8 @@ use super::entry::{EntryData, Payload};
 use super::entry_id::{EntryId, Index};
 use super::node::{Node, NodeContext};
 
-/// A deterministic state machine driven by committed commands.
+/// A deterministic state machine driven by committed commands. `Payload` declares its `Command` and
+/// `State` types.
 pub trait App: Payload {
     type Output: Clone + core::fmt::Debug;
     /// Must be identical on all replicas of a group.

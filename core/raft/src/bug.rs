@@ -3,7 +3,7 @@
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[repr(u8)]
 pub enum Bug {
-    /// Commits an entry from an earlier term by counting replicas (Figure 8 of the paper).
+    /// Commits an entry from an earlier term by counting replicas (Figure 8 of the Raft paper).
     CommitOldTerms = 0,
     /// Skips the check that the candidate's log is up to date.
     VoteBlindly = 1,

@@ -26,7 +26,8 @@ pub struct Config {
     pub max_inflight_bytes: u64,
     /// A single entry may exceed this limit.
     pub max_append_bytes: u64,
-    /// Proposals are rejected only once this is exceeded, so an oversized one can still commit.
+    /// Proposals are rejected only once the uncommitted entries already exceed this size, so a
+    /// single larger proposal can still commit.
     pub max_uncommitted_bytes: u64,
     pub snapshot_chunk_bytes: u64,
     /// Entries kept before the snapshot index on compaction, for slow followers.
@@ -93,7 +94,8 @@ impl Config {
         min
     }
 
-    /// The minimum election timeout minus the lease is the margin for clock drift.
+    /// Checks that the settings are consistent. A lease must be shorter than the minimum election
+    /// timeout; the difference is the margin for clock drift.
     ///
     /// # Errors
     ///

@@ -63,6 +63,7 @@ pub fn describe_message<P: Payload>(msg: &Message<P>) -> String {
             format!("append rejected, logs may match up to {hint}, term {term}")
         }
         Body::DataLost => String::from("the receiver has lost entries that it acknowledged"),
+        // Round 0 requests no reply; it only carries the commit index.
         Body::Heartbeat { commit, round: 0, .. } => {
             format!("commit index {}, term {term}", commit.index.0)
         }
@@ -97,7 +98,8 @@ pub fn describe_timer(kind: Timer) -> &'static str {
     }
 }
 
-/// The lane, label and description of a trace event.
+/// The timeline lane, label and description of a trace event. Notable events go in the `Protocol`
+/// lane; routine ones join messages and disk I/O in the `Network` lane.
 #[must_use]
 pub fn describe_event<P: Payload>(
     event: &RaftEvent<P>,

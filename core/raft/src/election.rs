@@ -1,4 +1,6 @@
-//! Leader election (paper §5.2, §5.4.1) with pre-vote (dissertation §9.6).
+//! Leader election (Raft paper §5.2, §5.4.1) with pre-vote (Ongaro's dissertation §9.6).
+//!
+//! Deferred messages and events are released once the node's pending writes are durable.
 
 use super::bug::Bug;
 use super::entry::{EntryData, Payload};
@@ -26,7 +28,8 @@ impl<P: Payload> Node<P> {
         }
         self.reset_election_timer(ctx);
         if self.can_campaign() {
-            self.start_election(self.config.pre_vote, false, ctx);
+            let forced = false;
+            self.start_election(self.config.pre_vote, forced, ctx);
         } else {
             self.set_leader(None);
         }
@@ -45,12 +48,13 @@ impl<P: Payload> Node<P> {
             ctx.set_timer(Timer::Election, Duration(min_timeout.0 - ctx.now.since(last_contact).0));
         } else {
             self.reset_election_timer(ctx);
-            self.start_election(self.config.pre_vote, false, ctx);
+            let forced = false;
+            self.start_election(self.config.pre_vote, forced, ctx);
             self.flush(ctx);
         }
     }
 
-    /// Whether the node is promotable and has applied all committed membership changes.
+    /// Whether the node is a voter (promotable) and has applied all committed membership changes.
     fn can_campaign(&self) -> bool {
         let unapplied =
             self.memberships.iter().any(|(from, _)| *from > self.applied && *from <= self.commit);
@@ -61,7 +65,8 @@ impl<P: Payload> Node<P> {
     pub(super) fn on_timeout_now(&mut self, ctx: &mut NodeContext<'_, P>) {
         if self.role == Role::Follower && self.can_campaign() {
             self.reset_election_timer(ctx);
-            self.start_election(false, true, ctx);
+            let (pre_vote, forced) = (false, true);
+            self.start_election(pre_vote, forced, ctx);
         }
     }
 
@@ -78,10 +83,12 @@ impl<P: Payload> Node<P> {
             self.role = Role::Candidate;
             self.term = Term(self.term.0.saturating_add(1));
             self.vote = Some(self.id);
+            // Forget the time as of which the old leader vouched for this node's log.
             self.safe_time = None;
             self.mark_hard_state_dirty();
             ctx.trace(RaftEvent::RoleChanged { role: self.role, term: self.term, last });
-            // The node's own vote counts only once it is durable.
+            // The node's own vote counts only once the next write has made it durable. `replica`
+            // identifies the node's persistent state, and changes after data loss.
             let (to, term, replica) = (self.id, self.term, self.replica);
             self.write_state.deferred_events.push(RaftEvent::Voted { to, term, replica });
             self.write_state.self_vote_seq = Some(self.write_state.issued.wrapping_add(1));
@@ -166,7 +173,10 @@ impl<P: Payload> Node<P> {
         let votes = &self.votes;
         let vote = |node: NodeId| votes.iter().find(|(voter, _)| *voter == node).map(|vote| vote.1);
         match (self.tally(vote), self.role) {
-            (VoteResult::Won, Role::PreCandidate) => self.start_election(false, false, ctx),
+            (VoteResult::Won, Role::PreCandidate) => {
+                let (pre_vote, forced) = (false, false);
+                self.start_election(pre_vote, forced, ctx);
+            }
             (VoteResult::Won, Role::Candidate) => self.become_leader(ctx),
             (VoteResult::Lost, Role::PreCandidate | Role::Candidate) => {
                 self.become_follower(self.term, None, ctx);

@@ -41,6 +41,7 @@ pub enum EntryData<P: Payload> {
     Members(Rc<Membership>),
 }
 
+// Implements `Hash` with fixed variant tags.
 tagged!(EntryData<P> where P: Payload {
     0 Noop,
     1 Command(payload),

@@ -1,4 +1,4 @@
-//! Follower handling of appends and heartbeats (paper §5.3).
+//! Follower handling of appends and heartbeats (Raft paper §5.3).
 
 use super::bug::{Bug, Bugs};
 use super::disk::Write;
@@ -11,6 +11,8 @@ use alloc::rc::Rc;
 use shardlab_base::{NodeId, Time};
 
 impl<P: Payload> Node<P> {
+    /// `prev_acked` means that this follower has already acknowledged `prev` to the leader. A
+    /// rejection echoes the flag, which proves to the leader that the follower lost data.
     pub(super) fn on_append(
         &mut self,
         from: NodeId,
@@ -76,6 +78,7 @@ impl<P: Payload> Node<P> {
     }
 
     /// Advances the commit index. The log must be known to match the leader's up to `upto`.
+    /// `quorum_members` is the membership in which a leader counted a quorum; `None` on followers.
     pub(super) fn commit_to(
         &mut self,
         upto: Index,
@@ -89,6 +92,8 @@ impl<P: Payload> Node<P> {
         }
     }
 
+    /// `safe_time` is a time on the leader's clock as of which `commit` covers every committed
+    /// entry. Round 0 only announces the commit index and gets no reply.
     pub(super) fn on_heartbeat(
         &mut self,
         from: NodeId,
@@ -104,8 +109,8 @@ impl<P: Payload> Node<P> {
         self.reply_to_heartbeat(from, round, ctx);
     }
 
-    /// Also called for heartbeats addressed to a previous replica id, so that the leader learns the
-    /// new one.
+    /// A node that loses its data takes a new replica id. Heartbeats addressed to its previous id
+    /// are answered too, so that the leader learns the new one.
     pub(super) fn reply_to_heartbeat(
         &mut self,
         from: NodeId,

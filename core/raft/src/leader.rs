@@ -1,4 +1,10 @@
 //! Log replication, commitment (paper §5.3, §5.4.2) and check-quorum on the leader.
+//!
+//! Heartbeats are sent in numbered rounds, and a quorum of replies to a round confirms leadership
+//! for reads. Round 0 only announces the commit index and gets no reply.
+//!
+//! A `ReplicaId` identifies one incarnation of a node's data. A node that loses acknowledged
+//! entries takes a new id and goes through readmission: it is a learner until it has caught up.
 
 use super::bug::Bug;
 use super::disk::Write;
@@ -150,7 +156,7 @@ impl<P: Payload> Node<P> {
             let upto = Index(prev.index.0 + entries.len() as u64);
             let bytes = entries.iter().map(Entry::bytes).sum();
             let commit = self.commit;
-            let progress = &mut self.leader_state.progress[peer_index].1;
+            let (_, progress) = &mut self.leader_state.progress[peer_index];
             let prev_acked = prev.index <= progress.matched;
             progress.on_append_sent(upto, bytes);
             progress.sent_commit = progress.sent_commit.max(commit.min(upto));
@@ -207,8 +213,8 @@ impl<P: Payload> Node<P> {
         self.log.term(index).map_or(EntryId::default(), |term| EntryId::new(index, term))
     }
 
-    /// The last time leadership was confirmed, if the peer has all committed entries; otherwise
-    /// zero.
+    /// A time as of which the peer has every committed entry: the last confirmation of leadership.
+    /// Zero if the peer lags, or the leader has not committed in its term yet.
     fn safe_time_for_peer(&self, peer_index: usize) -> Time {
         let caught_up = self
             .leader_state
@@ -263,6 +269,7 @@ impl<P: Payload> Node<P> {
             return;
         }
         if prev_acked {
+            // The follower now lacks an entry that it had acknowledged.
             self.on_follower_data_loss(from, ctx);
             return;
         }
@@ -298,8 +305,8 @@ impl<P: Payload> Node<P> {
         if round <= progress.round && self.has_bug(Bug::ReusedRead) {
             self.confirm_by_client_token(from, round, ctx);
         }
-        // Ignore replies to rounds that have not started. `ReusedRead` uses client ids as rounds
-        // and cannot tell.
+        // Ignore replies to rounds that have not started. The planted bug `ReusedRead` numbers
+        // rounds by client token instead of a counter, so it has to accept any round.
         let valid_round = round <= self.leader_state.round || self.has_bug(Bug::ReusedRead);
         let Some(progress) = self.progress_mut(from) else { return };
         // Common case: nothing to send.
@@ -377,6 +384,7 @@ impl<P: Payload> Node<P> {
             self.leader_state.uncommitted_bytes.saturating_sub(committed_bytes);
         self.commit_to(quorum_index, Some(self.members().clone()), ctx);
         self.broadcast_commit(ctx);
+        // Start the reads that were waiting for the first commit of this term.
         self.release_early_reads(ctx);
         self.finish_membership_change(ctx);
     }
@@ -435,4 +443,5 @@ impl<P: Payload> Node<P> {
     }
 }
 
+/// Maximum number of unconfirmed heartbeat rounds whose start times are kept.
 const MAX_PENDING_ROUNDS: usize = 64;

@@ -14,7 +14,7 @@
 //!
 //! **Durability.** Votes and acknowledgements are emitted after the write they depend on, and the
 //! runtime holds them until it is durable. A leader replicates before its own write completes, and
-//! counts itself only after `Timer::Stored`.
+//! counts itself only after `Timer::Stored`, which reports that the write is durable.
 //!
 //! **Clocks.** Only leases depend on clocks: drift must stay within the margin described at
 //! `Config::validate`.
@@ -37,7 +37,8 @@
 //! use shardlab_raft::membership::{Membership, MembershipChange};
 //!
 //! let initial = Membership::from_voters([0, 1, 2].map(NodeId));
-//! let joint = initial.enter_joint(&[MembershipChange::Voter(NodeId(3))], false).unwrap();
+//! let auto_leave = false;
+//! let joint = initial.enter_joint(&[MembershipChange::Voter(NodeId(3))], auto_leave).unwrap();
 //! assert!(joint.is_joint());
 //! assert!(joint.leave_joint().unwrap().is_voter(NodeId(3)));
 //! ```

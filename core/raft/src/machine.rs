@@ -1,4 +1,5 @@
-//! `Machine` implementation for a bare Raft node, for tests and benchmarks.
+//! Runs a bare Raft node, with no application on top, as a simulator `Machine` for tests and
+//! benchmarks.
 
 use super::config::Config;
 use super::disk::{Durable, Write};
@@ -43,6 +44,7 @@ tagged!(Request<P> where P: Payload {
 pub enum Reply {
     /// Appended to the leader's log; may or may not commit.
     Proposed(EntryId),
+    /// A request other than a proposal was started.
     Accepted,
     /// Definitely not executed.
     Refused(RaftError),
@@ -72,7 +74,8 @@ impl<P: Payload> Node<P> {
             }
             Request::Propose(commands) => self.propose(commands, ctx).map(Reply::Proposed),
             Request::Read { lease } => {
-                self.read(u64::from(id.0), u64::from(id.0), lease, ctx);
+                let (read_id, client_token) = (u64::from(id.0), u64::from(id.0));
+                self.read(read_id, client_token, lease, ctx);
                 Ok(Reply::Accepted)
             }
             Request::Members { voters, learners } => {
@@ -110,11 +113,14 @@ impl<P: Payload> Machine for Node<P> {
             Input::WriteFailed(_) => return ctx.halt(),
             Input::Request { id, request } => {
                 let reply = self.handle_request(id, request, ctx);
+                // `Accepted` is sent only if a read result is ready too. A read that is still
+                // waiting gets its reply from the `next_read` loop of a later step.
                 if reply != Reply::Accepted || !self.reads.completed.is_empty() {
                     ctx.reply(id, reply);
                 }
             }
         }
+        // There is no application, so discard snapshots and committed entries.
         let _ = self.take_unapplied_snapshot();
         while self.next_committed().is_some() {}
         while let Some((read_id, index)) = self.next_read() {

@@ -1,4 +1,4 @@
-//! Cluster membership: single-server changes and joint consensus (dissertation, chapter 4).
+//! Cluster membership: single-server changes and joint consensus (Ongaro's thesis, chapter 4).
 
 use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
@@ -58,11 +58,12 @@ pub enum MembershipChange {
     Readmit(NodeId, ReplicaId),
 }
 
+// Implements `Hash` with a fixed tag per variant, which keeps trace hashes stable.
 tagged!(MembershipChange {
     0 Voter(payload),
     1 Learner(payload),
     2 Remove(payload),
-    3 Readmit(a, b),
+    3 Readmit(node, replica),
 });
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -182,8 +183,8 @@ impl Membership {
         if self.voters.is_empty() { Err(MembershipError::NoVoters) } else { Ok(()) }
     }
 
-    /// Records the target and adds its new voters as learners. A quorum that depended on an
-    /// unavailable new voter could not even revert the change.
+    /// Records the target and adds its new voters as learners, so that they catch up first. If an
+    /// unavailable node became a voter at once, the group might lack a quorum even to remove it.
     ///
     /// # Errors
     ///

@@ -1,4 +1,7 @@
 //! Messages, timers, errors and trace events of a node.
+//!
+//! A *replica id* identifies one incarnation of a node's disk. A node that loses data takes a new
+//! id, and counts toward quorums again only after the leader has *readmitted* it under that id.
 
 use super::entry::{Entry, Payload, Snapshot};
 use super::entry_id::{EntryId, Index, Term};
@@ -18,9 +21,9 @@ pub struct Message<P: Payload> {
     pub term: Term,
     /// The sender's replica id.
     pub replica: ReplicaId,
-    /// The receiver's replica id as known to the sender. Claims about a log and vote requests apply
-    /// only to that replica; a node that lost data cannot tell from its own log whether it was
-    /// readmitted.
+    /// The receiver's replica id as known to the sender. Statements about the receiver's log, and
+    /// vote requests, are valid only if this matches its current id. A node that lost data cannot
+    /// tell from its own log whether it was readmitted.
     pub to: ReplicaId,
     pub body: Body<P>,
 }
@@ -186,11 +189,13 @@ tagged!(Timer {
 pub enum RaftError {
     /// Carries the leader, if known.
     NotLeader(Option<NodeId>),
+    /// A leadership transfer is in progress.
     Transferring,
     /// Too many uncommitted bytes or forwarded reads.
     Full,
     /// A membership change is pending, or the leader has not yet committed in its term.
     Busy,
+    /// The requested membership change is invalid.
     Members(super::membership::MembershipError),
     /// The transfer target cannot become leader.
     NotVoter,

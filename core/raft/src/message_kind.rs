@@ -14,7 +14,9 @@ pub(super) enum MessageKind {
     Append,
     Appended,
     Rejected,
+    /// Tells a follower that it has lost entries that it had acknowledged.
     DataLost,
+    /// A heartbeat with round 0, which carries the commit index and requests no reply.
     Commit,
     Heartbeat,
     HeartbeatReply,
@@ -70,6 +72,7 @@ impl MessageKind {
         }
     }
 
+    /// Selects the message's shape in diagrams, so the classes are only approximate.
     pub(super) fn message_class(self) -> MessageClass {
         match self {
             Self::RequestPreVote | Self::RequestVote | Self::TimeoutNow => MessageClass::Election,

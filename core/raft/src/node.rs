@@ -66,6 +66,8 @@ pub(super) struct Transfer {
 #[repr(C)]
 pub struct Node<P: Payload> {
     pub(super) id: NodeId,
+    /// Identifies this node's persistent state. A node that loses data takes a new replica id, so
+    /// that it is not credited with its earlier votes and acknowledgements.
     pub(super) replica: ReplicaId,
     pub(super) term: Term,
     pub(super) role: Role,
@@ -148,6 +150,7 @@ impl<P: Payload> Node<P> {
             Some(snapshot) => (snapshot.last_included.index, snapshot.members.clone()),
             None => (Index(0), config.members.clone()),
         };
+        let snapshot_index = base.0;
         let log = durable.log.clone();
         let mut node = Self {
             id: ctx.id,
@@ -160,8 +163,8 @@ impl<P: Payload> Node<P> {
             log,
             snapshot: durable.snapshot.clone(),
             memberships: SmallVec::from([base.clone()]),
-            commit: base.0,
-            applied: base.0,
+            commit: snapshot_index,
+            applied: snapshot_index,
             votes: Vec::new(),
             last_leader_contact: None,
             election_timer: ElectionTimer { started_at: ctx.now, timeout: Duration::ZERO },
@@ -172,7 +175,7 @@ impl<P: Payload> Node<P> {
             reads: PendingReads::new(ctx.rng),
             safe_time: None,
         };
-        let changes: Vec<_> = node.log.iter_from(base.0.next()).filter_map(membership_at).collect();
+        let changes: Vec<_> = node.log.iter_from(snapshot_index.next()).filter_map(membership_at).collect();
         node.memberships.extend(changes);
         // A lease granted before the crash may still be valid.
         node.last_leader_contact =
@@ -255,6 +258,7 @@ impl<P: Payload> Node<P> {
     }
 
     pub fn receive(&mut self, from: NodeId, message: &Message<P>, ctx: &mut NodeContext<'_, P>) {
+        // `replica` is the sender's replica id, and `to` is the one it believes this node has.
         let Message { term, replica, to, ref body } = *message;
         let from_current = self.is_from_current_replica(from, replica, body);
         // Adopt a higher term even from an unknown replica, which would otherwise reject this
@@ -334,6 +338,7 @@ impl<P: Payload> Node<P> {
         ctx: &mut NodeContext<'_, P>,
     ) -> bool {
         match body {
+            // Only a leadership transfer (`forced`) overrides leader stickiness.
             Body::RequestVote { forced, .. } if !*forced && self.has_active_leader(ctx.now) => {
                 false
             }
@@ -365,6 +370,7 @@ impl<P: Payload> Node<P> {
             // Reply so that a stale leader or candidate learns the current term.
             Body::Append { .. } | Body::Heartbeat { .. } | Body::InstallSnapshot { .. } => {
                 let hint = self.log.last();
+                // Only the reply's term matters, so `prev` is a placeholder.
                 self.send(
                     from,
                     Body::Rejected { prev: Index(u64::MAX), hint, prev_acked: false },

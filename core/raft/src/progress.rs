@@ -44,6 +44,7 @@ pub struct Progress<P: Payload> {
     /// The last heartbeat round acknowledged.
     pub round: u64,
     pub sent_commit: Index,
+    /// Identifies the follower's persistent state. A follower that loses data takes a new id.
     pub replica: ReplicaId,
     /// The leader's heartbeat round when `replica` was first seen.
     pub first_seen_round: u64,
@@ -100,7 +101,7 @@ impl<P: Payload> Progress<P> {
         }
     }
 
-    /// Whether promotion would not stall commits: the follower is responsive, and either lags by
+    /// Whether making this a voter would not stall commits: it is responsive, and either lags by
     /// few entries or finishes catch-up rounds within `timeout`.
     #[must_use]
     pub fn is_caught_up(&self, commit: Index, now: Time, timeout: Duration) -> bool {

@@ -2,6 +2,10 @@
 //!
 //! The leader records its commit index and confirms its leadership with a later heartbeat round.
 //! The read may be served once that index is applied. Followers request the index from the leader.
+//!
+//! Two planted bugs can be enabled to test the checkers. `Bug::EarlyRead` serves reads before the
+//! leader has committed in its term. `Bug::ReusedRead` tags heartbeats with a caller's token (the
+//! client ID) instead of a fresh round number, so old acknowledgements confirm new reads.
 
 use super::bug::Bug;
 use super::entry::Payload;
@@ -145,6 +149,7 @@ impl<P: Payload> Node<P> {
         if self.has_bug(Bug::ReusedRead) {
             pending.round = Some(CONFIRMED_BY_TOKEN);
             self.reads.pending.push_back(pending);
+            // A heartbeat with round 0 would request no reply.
             self.broadcast_heartbeat(client_token.max(1), ctx);
             self.confirm_by_client_token(self.id, client_token.max(1), ctx);
             return;
@@ -193,6 +198,7 @@ impl<P: Payload> Node<P> {
             peer.filter(|(node, progress)| self.counts_toward_quorum(*node, progress))
                 .map_or(0, |(_, progress)| progress.round)
         };
+        // The highest round acknowledged by a quorum, computed like a commit index.
         let confirmed =
             quorum::joint_majority_index(&members.voters, &members.outgoing, acked_round).0;
         while let Some((_, sent_at)) =

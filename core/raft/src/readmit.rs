@@ -10,9 +10,11 @@
 //! synced writes when a follower rejects an entry that it acknowledged in this term; the append's
 //! `prev_acked` flag distinguishes this from a delayed rejection.
 //!
-//! Messages can outlive replicas, so each carries both replica ids. Of the leader's messages to its
-//! predecessor, a new replica answers only heartbeats. It writes and sends nothing until its id is
-//! durable (`node::persistence`).
+//! Messages can outlive replicas, so each carries the sender's and the recipient's replica id. If a
+//! message is addressed to a node's old id, the node answers it only if it is a heartbeat. It writes
+//! and sends nothing until its new id is durable (`node::persistence`).
+//!
+//! The planted bug `Amnesia` disables readmission, so a node that lost data still counts in quorums.
 
 use super::bug::Bug;
 use super::disk::Write;
@@ -67,8 +69,8 @@ impl<P: Payload> Node<P> {
         }
     }
 
-    /// Resets progress when a new replica id responds. Only rounds started since the last reset
-    /// count, so a delayed reply cannot restore an old id.
+    /// Resets progress when a new replica id responds. Only heartbeat rounds started since the last
+    /// reset count, so a delayed reply cannot restore an old id.
     pub(super) fn observe_replica(
         &mut self,
         from: NodeId,
@@ -162,8 +164,9 @@ impl<P: Payload> Node<P> {
                 .map(|member| MembershipChange::Voter(member.node))
         };
         if let Some(change) = readmit.or_else(promote) {
+            let auto_leave_joint = true;
             // Fails harmlessly if no voter would remain.
-            let _ = self.propose_membership_change(&[change], true, ctx);
+            let _ = self.propose_membership_change(&[change], auto_leave_joint, ctx);
         }
     }
 }

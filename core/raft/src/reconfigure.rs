@@ -1,4 +1,6 @@
-//! Membership changes (dissertation, chapter 4) and leadership transfer (§3.10).
+//! Membership changes (Ongaro's dissertation, chapter 4) and leadership transfer (§3.10).
+//!
+//! While new voters catch up as learners, `Membership::target` records the requested membership.
 
 use super::bug::Bug;
 use super::entry::{EntryData, Payload};
@@ -50,7 +52,8 @@ impl<P: Payload> Node<P> {
     ) -> Result<Index, RaftError> {
         let current = Membership { target: None, ..Membership::clone(self.members()) };
         let changes = current.changes_to(voters, learners);
-        self.change_from(&current, &changes, true, ctx)
+        let auto_leave = true;
+        self.change_from(&current, &changes, auto_leave, ctx)
     }
 
     /// Proposes the target membership once all new voters have caught up.
@@ -73,7 +76,8 @@ impl<P: Payload> Node<P> {
         }
     }
 
-    /// Whether the listed replica of `node` could vote without stalling commits.
+    /// Whether `node` could vote without stalling commits. Its replica id, which changes when it
+    /// loses its disk, must match the one in the membership.
     #[must_use]
     pub fn is_caught_up(&self, node: NodeId, now: Time) -> bool {
         let (commit, timeout) = (self.commit, self.config.min_election_timeout());
@@ -84,7 +88,8 @@ impl<P: Payload> Node<P> {
         })
     }
 
-    /// Proposes `changes` without a catch-up phase.
+    /// Proposes `changes` without a catch-up phase. With `auto_leave`, the leader leaves a joint
+    /// membership as soon as it commits.
     ///
     /// # Errors
     ///

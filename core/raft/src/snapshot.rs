@@ -1,4 +1,6 @@
-//! Chunked snapshot transfer (paper §7), with one chunk in flight at a time.
+//! Chunked snapshot transfer (Raft paper §7), with one chunk in flight at a time.
+//!
+//! Chunks carry only a size, to model the transfer. The snapshot itself is attached to the last.
 
 use super::disk::Write;
 use super::entry::{Payload, Snapshot};
@@ -132,7 +134,7 @@ impl<P: Payload> Node<P> {
         if self.log.contains(last_included) {
             // The log already covers the snapshot; keep the entries after it.
             self.incoming_snapshot = None;
-            self.commit_to(last_included.index, None, ctx);
+            self.commit_to(last_included.index, /* quorum_members */ None, ctx);
             self.acknowledge(from, last_included.index, ctx);
             return;
         }

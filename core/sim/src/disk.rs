@@ -24,6 +24,7 @@ pub struct DiskProfile {
     pub durability_lag: Option<Duration>,
     /// In bytes; `None` is unlimited.
     pub capacity: Option<u64>,
+    /// Probability that a write fails, in parts per million.
     pub failure_ppm: u32,
 }
 
@@ -83,7 +84,7 @@ impl Disk {
         self.peak_queue_len
     }
 
-    /// Queues a transfer and returns its completion time.
+    /// Queues a transfer and returns its completion time. A slowdown of 100 % is normal speed.
     fn transfer(
         &mut self,
         now: Time,

@@ -40,17 +40,17 @@ impl Default for LinkProfile {
 }
 
 impl LinkProfile {
-    /// Heuristic degradation score; higher is worse.
+    /// Heuristic score that sums delay, transfer time and fault rates; higher is worse.
     #[must_use]
     pub fn severity(&self) -> u32 {
         let fault_ppm =
             self.loss_ppm.saturating_add(self.duplicate_ppm).saturating_add(self.reorder_ppm);
-        super::trace::Unhashed::severity(
+        let super::trace::Unhashed(score) = super::trace::Unhashed::severity(
             self.latency.median().scaled(self.slowdown_percent).0,
             self.bandwidth,
             fault_ppm,
-        )
-        .0
+        );
+        score
     }
 }
 
@@ -62,7 +62,7 @@ pub enum NodeSelector {
 }
 
 impl NodeSelector {
-    /// Adds a new node to the explicit list.
+    /// Adds a node to the explicit list: `Only` then includes it, and `AllExcept` excludes it.
     fn add_to_list(&mut self, node: NodeId) {
         let (Self::Only(nodes) | Self::AllExcept(nodes)) = self;
         if !nodes.contains(&node) {
@@ -357,7 +357,8 @@ impl Network {
         profile
     }
 
-    /// Slowdown of a node's outgoing links in percent; 100 unless the rule targets specific nodes.
+    /// Delay multiplier in percent that singles this node out, from the latest slowdown rule on all
+    /// its outgoing links. 100 if there is no such rule or it does not list its senders.
     #[must_use]
     pub fn slowdown(&self, node: NodeId) -> u32 {
         let covers_all_outgoing = |rule: &&LinkRule| {
@@ -428,7 +429,8 @@ impl Network {
     fn link(&mut self, from: NodeId, to: NodeId) -> &mut Link {
         let entry = self.link_index.as_slice()[from.index()].get(to.index()).copied().unwrap_or(0);
         let index = if entry > 0 { entry as usize - 1 } else { self.create_link(from, to) };
-        &mut self.links.as_mut_slice()[index].2
+        let (_, _, link) = &mut self.links.as_mut_slice()[index];
+        link
     }
 
     #[cold]

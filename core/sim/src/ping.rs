@@ -1,4 +1,7 @@
 //! A minimal ping-pong machine for simulator tests and benchmarks.
+//!
+//! To exercise the disk model, the disk holds one number. A nonzero request overwrites it, and
+//! ping numbering starts from it at boot.
 
 use shardlab_base::hash::tagged;
 use shardlab_base::machine::{Context, Input, Machine};

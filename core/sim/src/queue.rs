@@ -11,6 +11,8 @@ use shardlab_base::{Duration, Time};
 /// A priority queue by due time; ties are FIFO.
 #[derive(Clone, Debug)]
 pub struct EventQueue<T> {
+    /// A key packs, from the top: 64 bits of due time, a 32-bit sequence number and a 32-bit index
+    /// into `slab`.
     heap: Vec<u128>,
     /// Keys due soon, which bypass the heap. Sorted in descending order.
     near: Vec<u128>,
@@ -229,6 +231,7 @@ mod tests {
                 queue.push(due, number);
                 list.insert(list.partition_point(|it| *it < (due, number)), (due, number));
             } else if number % 97 == 0 {
+                // Occasionally remove an arbitrary item instead of the earliest.
                 let index = list.iter().position(|it| it.1 % 3 == 0);
                 assert_eq!(
                     queue.remove_first(|_, it| it % 3 == 0),

@@ -126,7 +126,7 @@ pub enum Fault {
     },
     /// All partitions were removed.
     Healed,
-    /// A link rule was added.
+    /// A rule that overrides the profile of some network links was added.
     LinkRuleAdded {
         rule_index: Unhashed,
     },
@@ -150,6 +150,7 @@ pub enum Fault {
     },
 }
 
+// Assigns each variant a stable tag for the trace hash.
 tagged!(Fault {
     0 Started,
     1 Crashed,

@@ -1,4 +1,8 @@
 //! The simulator's event loop.
+//!
+//! Each node runs a `Machine`, a state machine that answers inputs with `Effect`s. Effects that
+//! follow a write or a fence are deferred until the disk has acknowledged the writes before them.
+//! A `cause` is the sequence number of the trace event that led to another.
 
 mod cpu;
 mod fault;
@@ -68,6 +72,8 @@ pub struct World<M: Machine> {
 }
 
 const MAX_POOLED_BUFFERS: usize = 16;
+/// Passed to `sync` to make every acknowledged write durable.
+const ALL_WRITES: u32 = u32::MAX;
 
 impl<M: Machine> World<M> {
     #[must_use]
@@ -257,7 +263,7 @@ impl<M: Machine> World<M> {
                 }
             }
             ScheduledEvent::Timer { node, incarnation, timer, timer_seq, set_by_seq } => {
-                let index = slot.timers.iter().position(|entry| entry.1 == timer_seq);
+                let index = slot.timers.iter().position(|(_, seq)| *seq == timer_seq);
                 if let Some(index) = index.filter(|_| slot.incarnation == incarnation) {
                     slot.timers.swap_remove(index);
                     let cause = self.trace.write(
@@ -380,8 +386,8 @@ impl<M: Machine> World<M> {
         let slot = &mut self.nodes[node.index()];
         slot.timer_seq = slot.timer_seq.wrapping_add(1);
         let timer_seq = slot.timer_seq;
-        match slot.timers.iter_mut().find(|entry| entry.0 == timer) {
-            Some(entry) => entry.1 = timer_seq,
+        match slot.timers.iter_mut().find(|(existing, _)| *existing == timer) {
+            Some((_, seq)) => *seq = timer_seq,
             None => slot.timers.push((timer.clone(), timer_seq)),
         }
         let incarnation = slot.incarnation;
@@ -394,12 +400,14 @@ impl<M: Machine> World<M> {
         let Some(pending) = slot.pending_writes.pop_front() else { return };
         let PendingWrite { write, deferred, cause, bytes, delayed_sync, error } = pending;
         let Some(write) = write else {
+            // An entry without a write is a fence.
             return self.run_deferred_effects(node, cause, deferred, out);
         };
         if let Some(reason) = error {
             slot.last_write_error = Some(reason);
             let fault = SimEventKind::Fault(Fault::WriteFailed(reason));
             let cause = self.trace.write(out, self.now, node, cause, fault);
+            // Unlike a full disk, an I/O error may leave the write partly or fully applied.
             if reason == WriteError::Failed {
                 self.tear_writes(node, cause, core::iter::once(write), out);
             }
@@ -408,9 +416,10 @@ impl<M: Machine> World<M> {
         slot.completed_writes = slot.completed_writes.wrapping_add(1);
         match delayed_sync {
             None => {
-                sync(slot, u32::MAX);
+                sync(slot, ALL_WRITES);
                 M::apply_write(&mut slot.durable, write);
             }
+            // This disk lies about fsync: it acknowledges the write before it is durable.
             Some((write_seq, durable_at)) => {
                 slot.unsynced.push_back((write_seq, write));
                 let incarnation = slot.incarnation;
@@ -500,7 +509,7 @@ impl<M: Machine> World<M> {
                     self.set_timer(node, timer, due, cause);
                 }
                 Effect::CancelTimer(timer) => {
-                    self.nodes[node.index()].timers.retain(|entry| entry.0 != timer);
+                    self.nodes[node.index()].timers.retain(|(existing, _)| *existing != timer);
                 }
                 Effect::Persist(write) => {
                     let deferred = self.defer_effects();
@@ -509,7 +518,7 @@ impl<M: Machine> World<M> {
                     let size = (bytes, M::write_seeks(&write));
                     let timing =
                         slot.disk.write(self.now, size, slot.slowdown_percent, &mut slot.rng);
-                    // Stay below `u32::MAX`, which is passed to `sync` to mean "all writes".
+                    // Stay below `ALL_WRITES`.
                     slot.write_seq = slot.write_seq.wrapping_add(1) & (u32::MAX >> 1);
                     let delayed_sync = slot
                         .disk

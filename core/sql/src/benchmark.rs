@@ -27,6 +27,7 @@ impl OrdersBenchmark {
     pub fn new(shards: usize) -> Self {
         let mut cluster = Cluster::new(Settings { shards, ..Settings::default() });
         let key = if shards > 1 { "unique (id, user_id)" } else { "primary key (id)" };
+        // `uniform(seed, low, high)` is a deterministic random sample.
         let sql = format!(
             "create table users (id int primary key, country text, email text); \
              create table orders (id int, user_id int, product_id int, amount int, status text, created_at int, {key}) \
@@ -42,8 +43,7 @@ impl OrdersBenchmark {
 
     /// Runs `QUERIES[query]` and returns whether it produced rows.
     pub fn run_query(&mut self, query: usize) -> bool {
-        self.0
-            .run(QUERIES[query].1)
-            .is_ok_and(|replies| replies.iter().any(|reply| !reply.rows.is_empty()))
+        let (_, sql) = QUERIES[query];
+        self.0.run(sql).is_ok_and(|replies| replies.iter().any(|reply| !reply.rows.is_empty()))
     }
 }

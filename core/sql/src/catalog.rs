@@ -67,6 +67,7 @@ pub struct Index {
     pub included: Vec<usize>,
     pub unique: bool,
     pub primary: bool,
+    /// Whether the index is local to each shard or global.
     pub scope: IndexScope,
     /// Stores the entries of a global index that is not colocated with its table.
     pub backing_table: Option<Rc<Table>>,
@@ -181,7 +182,11 @@ impl Table {
         let mut keys = KeyInterner::default();
         for row in rows.iter().filter(|_| index.unique) {
             let key = index.key(row);
-            if !key.iter().any(Value::is_null) && !keys.intern(&key).1 {
+            if key.iter().any(Value::is_null) {
+                continue;
+            }
+            let (_, is_new) = keys.intern(&key);
+            if !is_new {
                 return Err(self.index_build_violation(index, &key));
             }
         }

@@ -1,7 +1,8 @@
 //! Distinct-value estimates from a k-minimum-values sketch (Bar-Yossef et al., 2002).
 //!
-//! The gateway keeps the k smallest hashes of each column, sorted. If the largest is the fraction h
-//! of the hash space, the estimate is (k - 1) / h. Deletions are not tracked.
+//! The gateway (the node that plans queries) keeps the k smallest hashes of each column, sorted. If
+//! the largest is the fraction h of the hash space, the estimate is (k - 1) / h. Deletions are not
+//! tracked.
 
 use super::value::{Row, Value};
 use alloc::rc::Rc;

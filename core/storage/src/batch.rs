@@ -1,4 +1,4 @@
-//! Batches of items that are sent and persisted as a unit.
+//! Batches of key-value items that are sent and persisted as a unit.
 
 use super::item::Item;
 use alloc::vec::Vec;
@@ -8,7 +8,7 @@ use shardlab_base::hash::StableHasher;
 
 #[derive(Clone, Debug)]
 pub struct Batch {
-    /// The sender; `NodeId::WORLD` for preloaded data.
+    /// The sender. Preloaded data has none and uses the placeholder `NodeId::WORLD`.
     pub from: NodeId,
     pub items: Vec<Item>,
     bytes: u64,

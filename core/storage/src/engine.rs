@@ -137,7 +137,7 @@ mod tests {
                 seed,
                 |key| key,
                 |key, write_id| (key, write_id),
-                |it| it.1,
+                |&(_, write_id)| write_id,
             );
             let name = |number: u64| Key::new(&format!("k{number}"));
             check_against_model::<CowMap<Item>>(

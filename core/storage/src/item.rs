@@ -112,6 +112,7 @@ pub enum Value {
     Tombstone,
 }
 
+// Implements `Hash` with fixed variant tags, which keeps trace hashes stable.
 tagged!(Value {
     0 Text(payload),
     1 Filler { stamp, bytes },
@@ -150,6 +151,7 @@ pub struct Item {
 const OVERHEAD_BYTES: u64 = 16;
 
 impl Item {
+    /// An item that exists before the run starts.
     #[must_use]
     pub fn preloaded(key: &str, value: Value) -> Self {
         Self { key: Key::new(key), version: Version(1), value }

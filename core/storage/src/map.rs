@@ -1,4 +1,6 @@
 //! A copy-on-write map ordered by hash-ring position.
+//!
+//! A key's position is its 64-bit hash. The top bits select a bucket, and each bucket is sorted.
 
 use super::engine::{Bounds, OrderedStore};
 use super::item::Key;
@@ -27,12 +29,13 @@ pub struct CowMap<T> {
     buckets: Rc<[Rc<[T]>]>,
     bucket_bits: u32,
     len: u64,
-    /// Built lazily by `by_text`.
+    /// The keys in lexicographic order, possibly including removed ones. Built by `by_text`.
     text_index: Option<Rc<TextIndex>>,
 }
 
 /// Range of the number of top position bits that select a bucket.
 const BUCKET_BITS_RANGE: core::ops::RangeInclusive<u32> = 1..=15;
+/// Average number of entries per bucket above which the bucket count doubles.
 const LOAD_FACTOR: u64 = 4;
 
 impl<T: Keyed + Serialize> Serialize for CowMap<T> {

@@ -1,4 +1,4 @@
-//! Lexicographic key index for `CowMap` scans.
+//! Lexicographic key index for range scans of `CowMap`, the copy-on-write hash map.
 
 use super::item::Key;
 use alloc::rc::Rc;

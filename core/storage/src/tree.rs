@@ -127,7 +127,8 @@ impl<K: Ord + Clone, V: Clone> Node<K, V> {
                     child.min_key = min_key.clone();
                 }
                 if node.fanout() < MIN_FANOUT {
-                    Self::rebalance(children, index.saturating_sub(usize::from(index > 0)));
+                    // Merge with the left sibling, or with the right one for the first child.
+                    Self::rebalance(children, index.saturating_sub(1));
                 }
                 Some(old)
             }
@@ -191,6 +192,7 @@ impl<K: Ord + Clone, V: Clone> CowTree<K, V> {
         .next()
     }
 
+    /// The half-open range of ranks within `bounds`. An entry's rank is its index in key order.
     fn ranks(&self, (low, high): Bounds<'_, K>) -> (u64, u64) {
         let from = match low {
             Bound::Included(key) => self.root.rank(key, false),
@@ -305,7 +307,7 @@ fn leaf_at<K, V>(root: &Node<K, V>, rank: u64) -> (&[(K, V)], u64) {
     }
 }
 
-/// A double-ended scan; descends from the root once per leaf.
+/// A double-ended scan of the ranks `from..to`; descends from the root once per leaf.
 struct Scan<'a, K, V> {
     root: &'a Node<K, V>,
     from: u64,
@@ -380,6 +382,7 @@ mod tests {
         let mut max_depth = 0;
         for step in 0..20_000_u64 {
             let key = rng.below(4_000);
+            // Grow the tree with 80 % inserts, then shrink it with 80 % deletes.
             if rng.below(10) < if step < 10_000 { 8 } else { 2 } {
                 tree.put((key, step));
             } else {

@@ -1,3 +1,5 @@
+//! The lab registry: keyword lookup, admin commands and the size of the shared event type.
+
 use shardlab::LABS;
 use shardlab::lab::{AdminCommand, Process, Registry, RequestHooks};
 use shardlab::labs::{ids, placement, raft, ring};

@@ -1,7 +1,7 @@
-// Porcupine under the stopwatch: it reads histories, checks each, and says what the check has cost.
+// Benchmark driver for Porcupine: checks each history and reports the verdict and CPU time.
 //
-// Standard input holds histories one behind the other, as tests/peers/src/porcupine.rs writes them; for
-// each, one line of JSON goes out before the next is read. Reading is outside of the clock.
+// Reads histories from stdin in the format of tests/peers/src/porcupine.rs and writes one JSON line
+// for each before reading the next. Parsing is not timed.
 package main
 
 import (
@@ -17,16 +17,16 @@ import (
 )
 
 const (
-	// Rounds, of which the fastest counts.
+	// Only the fastest round is reported.
 	rounds = 9
-	// What a round takes at least: short checks are repeated, so that the collector's work is in it.
-	roundLeast = 20 * time.Millisecond
+	// Short checks repeat for at least this long, so that timings include garbage collection.
+	minRoundTime = 20 * time.Millisecond
 	// A check that takes longer is not repeated.
-	repeatMost = time.Second
+	maxRepeatedCheckTime = time.Second
 )
 
-// What a check has cost, and what came of it: yes, no, or unknown where it was stopped.
-type cost struct {
+// The result of one check. Verdict is "yes", "no", or "unknown" after a timeout.
+type measurement struct {
 	Verdict string  `json:"verdict"`
 	Seconds float64 `json:"seconds"`
 }
@@ -49,39 +49,39 @@ func main() {
 	}
 }
 
-func measure(history history) cost {
-	var watch watch
-	model := watch.over(history.model())
+func measure(history history) measurement {
+	var watchdog watchdog
+	model := watchdog.wrap(history.model())
 	verdict := "no"
-	best := timed(1, func() {
-		watch.begin(history.limit)
+	best := meanCPUTime(1, func() {
+		watchdog.begin(history.limit)
 		if porcupine.CheckEvents(model, history.events) {
 			verdict = "yes"
 		}
 	})
-	if watch.spent {
+	if watchdog.expired {
 		verdict = "unknown"
 	}
-	if watch.spent || best > repeatMost {
-		return cost{verdict, best.Seconds()}
+	if watchdog.expired || best > maxRepeatedCheckTime {
+		return measurement{verdict, best.Seconds()}
 	}
 	model = history.model()
-	times := int(roundLeast/(best+time.Microsecond)) + 1
+	iterations := int(minRoundTime/(best+time.Microsecond)) + 1
 	for round := 0; round < rounds; round++ {
-		each := timed(times, func() { porcupine.CheckEvents(model, history.events) })
-		if round == 0 || each < best {
-			best = each
+		mean := meanCPUTime(iterations, func() { porcupine.CheckEvents(model, history.events) })
+		if round == 0 || mean < best {
+			best = mean
 		}
 	}
-	return cost{verdict, best.Seconds()}
+	return measurement{verdict, best.Seconds()}
 }
 
-// What something costs, on average over so many times.
-func timed(times int, work func()) time.Duration {
+// Returns the mean CPU time per iteration.
+func meanCPUTime(iterations int, work func()) time.Duration {
 	runtime.GC()
-	began := now()
-	for at := 0; at < times; at++ {
+	start := cpuTime()
+	for i := 0; i < iterations; i++ {
 		work()
 	}
-	return (now() - began) / time.Duration(times)
+	return (cpuTime() - start) / time.Duration(iterations)
 }

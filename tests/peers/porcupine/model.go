@@ -2,65 +2,65 @@ package main
 
 import "github.com/anishathalye/porcupine"
 
-// A key that holds a text holds it behind this mark, so that an absent one is no empty one.
-const present = "="
+// Prefix that distinguishes an empty string from an absent key.
+const presentPrefix = "="
 
-// What a key of texts holds: nothing, or the mark and the text.
-func textOf(number int, text string) string {
-	if number == 0 {
+// Encodes a value as a string state. Index 0 means absent.
+func stringState(index int, text string) string {
+	if index == 0 {
 		return ""
 	}
-	return present + text
+	return presentPrefix + text
 }
 
-// The model of one key, as Porcupine's own examples have theirs, and with compare-and-set. Where nobody
-// appends, a state is the number of a word, so that states are compared and hashed at once.
-func (it history) model() porcupine.Model {
+// A single-key model, as in Porcupine's examples, plus compare-and-set. Without appends, the state is
+// a value index, so comparing and hashing take constant time.
+func (h history) model() porcupine.Model {
 	model := porcupine.Model{
 		PartitionEvent: byKey,
-		Init:           func() interface{} { return it.words[it.start].held },
+		Init:           func() interface{} { return h.values[h.start].stored },
 		Step:           step,
 	}
-	if it.appends {
-		model.Equal = func(one, two interface{}) bool { return one.(string) == two.(string) }
+	if h.appends {
+		model.Equal = func(first, second interface{}) bool { return first.(string) == second.(string) }
 		model.Hash = func(state interface{}) uint64 { return hash(state.(string)) }
 	} else {
-		model.Equal = func(one, two interface{}) bool { return one.(int) == two.(int) }
+		model.Equal = func(first, second interface{}) bool { return first.(int) == second.(int) }
 		model.Hash = func(state interface{}) uint64 { return mix(uint64(state.(int)) + 1) }
 	}
 	return model
 }
 
-func step(state, asked, told interface{}) (bool, interface{}) {
-	in, out := asked.(*input), told.(*output)
-	switch in.verb {
+func step(state, request, response interface{}) (bool, interface{}) {
+	in, out := request.(*input), response.(*output)
+	switch in.op {
 	case 'g':
-		return out.kind == 'u' || out.word.held == state, state
+		return out.kind == 'u' || out.value.stored == state, state
 	case 'p':
-		return true, in.one.held
+		return true, in.first.stored
 	case 'd':
-		return true, in.two.held
+		return true, in.second.stored
 	case 'a':
-		held := state.(string)
-		if held == "" {
-			held = present
+		stored := state.(string)
+		if stored == "" {
+			stored = presentPrefix
 		}
-		return true, held + in.one.text
+		return true, stored + in.first.text
 	}
-	// Compare and set: done, or not, or found something else, or nobody knows.
-	same := in.one.held == state
+	// Compare-and-set; see output for the result kinds.
+	same := in.first.stored == state
 	if same {
-		return out.kind == 'd' || out.kind == 'u', in.two.held
+		return out.kind == 'd' || out.kind == 'u', in.second.stored
 	}
-	return out.kind == 'n' || out.kind == 'u' || out.kind == 'f' && out.word.held == state, state
+	return out.kind == 'n' || out.kind == 'u' || out.kind == 'f' && out.value.stored == state, state
 }
 
-// The length and the last eight bytes tell most texts of a key apart, at no cost that grows with them.
+// Hashes only the length and the last eight bytes, which distinguishes most values in constant time.
 func hash(text string) uint64 {
 	bits := uint64(len(text))
-	for at := len(text) - 8; at < len(text); at++ {
-		if at >= 0 {
-			bits = bits<<8 ^ bits>>56 ^ uint64(text[at])
+	for i := len(text) - 8; i < len(text); i++ {
+		if i >= 0 {
+			bits = bits<<8 ^ bits>>56 ^ uint64(text[i])
 		}
 	}
 	return mix(bits)
@@ -73,23 +73,23 @@ func mix(bits uint64) uint64 {
 	return bits ^ bits>>31
 }
 
-// Cuts a history into keys, in the order in which they are first named.
+// Partitions a history by key, in order of first appearance.
 func byKey(history []porcupine.Event) [][]porcupine.Event {
 	var parts [][]porcupine.Event
-	places, part := make(map[int]int), make(map[int]int)
+	partitionByKey, partitionByCall := make(map[int]int), make(map[int]int)
 	for _, event := range history {
 		if event.Kind == porcupine.CallEvent {
 			key := event.Value.(*input).key
-			at, known := places[key]
+			i, known := partitionByKey[key]
 			if !known {
-				at = len(parts)
-				places[key] = at
+				i = len(parts)
+				partitionByKey[key] = i
 				parts = append(parts, nil)
 			}
-			part[event.Id] = at
+			partitionByCall[event.Id] = i
 		}
-		at := part[event.Id]
-		parts[at] = append(parts[at], event)
+		i := partitionByCall[event.Id]
+		parts[i] = append(parts[i], event)
 	}
 	return parts
 }

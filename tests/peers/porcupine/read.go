@@ -10,89 +10,88 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// What an operation asks for: get, put, append, delete or cas, by its first letter, and its words.
+// An operation and its arguments. The opcode is the initial of get, put, append, delete or cas.
 type input struct {
-	key      int
-	verb     byte
-	one, two word
+	key           int
+	op            byte
+	first, second value
 }
 
-// What came of it: d done, f found a word, n not what it compared with, u unknown.
+// An operation's result. Kinds: d done, f found a value, n comparison failed, u unknown.
 type output struct {
-	kind byte
-	word word
+	kind  byte
+	value value
 }
 
-// A word by number, as a state that holds it, and as a text. Zero is no word but absence.
-type word struct {
-	number int
-	held   interface{}
+// An interned value with its model state. Index 0 means absent.
+type value struct {
+	index  int
+	stored interface{}
 	text   string
 }
 
 type history struct {
 	limit   time.Duration
-	words   []word
+	values  []value
 	start   int
 	appends bool
 	events  []porcupine.Event
 }
 
-// The first line tells the limit in milliseconds, how many words and events there are, what keys hold
-// at the start, and whether anybody appends. Then come the words in hexadecimal, the first of which is
-// absence, and the events: a call by its number, key, verb and two words, a return by its number, kind
-// and word.
+// Parses one history. The header has the timeout in milliseconds, the value and event counts, the initial
+// value's index and an append flag. Hex-encoded values follow (index 0 means absent), then the events:
+// `call ID KEY OP VALUE VALUE` or `back ID KIND VALUE`.
 func read(in *bufio.Reader) (history, error) {
-	var limit, words, events, appends int
-	var got history
-	first, err := in.ReadString('\n')
+	var limit, values, events, appends int
+	var parsed history
+	header, err := in.ReadString('\n')
 	if err != nil {
-		return got, err
+		return parsed, err
 	}
-	_, err = fmt.Sscanf(first, "history %d %d %d %d %d\n", &limit, &words, &events, &got.start, &appends)
+	_, err = fmt.Sscanf(header, "history %d %d %d %d %d\n", &limit, &values, &events, &parsed.start, &appends)
 	if err != nil {
-		return got, err
+		return parsed, err
 	}
-	got.limit = time.Duration(limit) * time.Millisecond
-	got.appends = appends == 1
-	for number := 0; number < words; number++ {
+	parsed.limit = time.Duration(limit) * time.Millisecond
+	parsed.appends = appends == 1
+	for index := 0; index < values; index++ {
 		line, err := in.ReadString('\n')
 		if err != nil {
-			return got, err
+			return parsed, err
 		}
 		text, err := hex.DecodeString(strings.TrimSuffix(line, "\n"))
 		if err != nil {
-			return got, err
+			return parsed, err
 		}
-		var held interface{} = number
-		if got.appends {
-			held = textOf(number, string(text))
+		var stored interface{} = index
+		if parsed.appends {
+			stored = stringState(index, string(text))
 		}
-		got.words = append(got.words, word{number, held, string(text)})
+		parsed.values = append(parsed.values, value{index, stored, string(text)})
 	}
-	for at := 0; at < events; at++ {
-		event, err := got.event(in)
+	for i := 0; i < events; i++ {
+		event, err := parsed.event(in)
 		if err != nil {
-			return got, err
+			return parsed, err
 		}
-		got.events = append(got.events, event)
+		parsed.events = append(parsed.events, event)
 	}
-	return got, nil
+	return parsed, nil
 }
 
-func (it *history) event(in *bufio.Reader) (porcupine.Event, error) {
-	var id, key, one, two int
-	var letter rune
+func (h *history) event(in *bufio.Reader) (porcupine.Event, error) {
+	var id, key, first, second int
+	var code rune
 	line, err := in.ReadString('\n')
 	if err != nil {
 		return porcupine.Event{}, err
 	}
 	if strings.HasPrefix(line, "call") {
-		_, err := fmt.Sscanf(line, "call %d %d %c %d %d\n", &id, &key, &letter, &one, &two)
-		asked := &input{key, byte(letter), it.words[one], it.words[two]}
-		return porcupine.Event{Kind: porcupine.CallEvent, Value: asked, Id: id}, err
+		_, err := fmt.Sscanf(line, "call %d %d %c %d %d\n", &id, &key, &code, &first, &second)
+		request := &input{key, byte(code), h.values[first], h.values[second]}
+		return porcupine.Event{Kind: porcupine.CallEvent, Value: request, Id: id}, err
 	}
-	_, err = fmt.Sscanf(line, "back %d %c %d\n", &id, &letter, &one)
-	told := &output{byte(letter), it.words[one]}
-	return porcupine.Event{Kind: porcupine.ReturnEvent, Value: told, Id: id}, err
+	_, err = fmt.Sscanf(line, "back %d %c %d\n", &id, &code, &first)
+	response := &output{byte(code), h.values[first]}
+	return porcupine.Event{Kind: porcupine.ReturnEvent, Value: response, Id: id}, err
 }

@@ -8,39 +8,39 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// Steps between two looks at the clock.
-const stepsBetween = 1 << 14
+// Model steps between deadline checks.
+const deadlineCheckInterval = 1 << 14
 
-// Stops a check that has used up its time. Porcupine's own limit is one of the clock on the wall, which
-// goes on while others have the processor; so no step fits any more, and its search soon ends.
-type watch struct {
-	until time.Duration
-	steps int
-	spent bool
+// Enforces a CPU time limit; Porcupine's own timeout uses wall-clock time, which depends on machine load.
+// After the deadline every step is rejected, so the search ends quickly.
+type watchdog struct {
+	deadline time.Duration
+	steps    int
+	expired  bool
 }
 
-func (it *watch) begin(limit time.Duration) {
-	*it = watch{until: now() + limit}
+func (w *watchdog) begin(limit time.Duration) {
+	*w = watchdog{deadline: cpuTime() + limit}
 }
 
-// The same model, under the watch.
-func (it *watch) over(model porcupine.Model) porcupine.Model {
+// Returns the model with a deadline check added to Step.
+func (w *watchdog) wrap(model porcupine.Model) porcupine.Model {
 	step := model.Step
-	model.Step = func(state, asked, told interface{}) (bool, interface{}) {
-		it.steps++
-		if it.steps%stepsBetween == 0 && now() > it.until {
-			it.spent = true
+	model.Step = func(state, request, response interface{}) (bool, interface{}) {
+		w.steps++
+		if w.steps%deadlineCheckInterval == 0 && cpuTime() > w.deadline {
+			w.expired = true
 		}
-		if it.spent {
+		if w.expired {
 			return false, state
 		}
-		return step(state, asked, told)
+		return step(state, request, response)
 	}
 	return model
 }
 
-// The processor's time that this process has had so far, the collector's included.
-func now() time.Duration {
+// Returns the CPU time of this process, including garbage collection.
+func cpuTime() time.Duration {
 	var used syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &used); err != nil {
 		log.Fatal(err)

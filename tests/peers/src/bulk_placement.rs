@@ -44,6 +44,7 @@ fn round(text: &str) -> (Duration, Vec<(String, Duration)>) {
     let rows = session.clusters_of::<placement::Process>().into_iter().zip(times).filter_map(
         |(cluster, time)| {
             let started = Instant::now();
+            // Building the row simulates the join and the leave.
             let row = placement::views::comparison_row(session.cluster_nodes(cluster))?;
             Some((row.strategy.to_owned(), time + started.elapsed()))
         },
@@ -51,16 +52,17 @@ fn round(text: &str) -> (Duration, Vec<(String, Duration)>) {
     (keygen_time, rows.collect())
 }
 
-/// Prints each strategy's time, and the sum.
+/// Prints each strategy's time and the sum. Returns whether the sum meets the target.
 pub(crate) fn bulk_placement() -> bool {
     let text = scenario();
-    let sum = |timings: &(Duration, Vec<(String, Duration)>)| {
-        timings.0 + timings.1.iter().map(|timing| timing.1).sum::<Duration>()
+    let sum = |(keygen_time, strategy_times): &(Duration, Vec<(String, Duration)>)| {
+        *keygen_time + strategy_times.iter().map(|(_, time)| *time).sum::<Duration>()
     };
     let Some(best) = (0..ROUNDS).map(|_| round(&text)).min_by_key(sum) else { return false };
+    let (keygen_time, strategy_times) = &best;
     println!("bulk placement: 1,000,000 keys on 10 nodes, then one join and one leave");
-    println!("  {:<42} {:>13.1} ms", "key generation and hashing", best.0.as_secs_f64() * 1e3);
-    for (strategy, time) in &best.1 {
+    println!("  {:<42} {:>13.1} ms", "key generation and hashing", keygen_time.as_secs_f64() * 1e3);
+    for (strategy, time) in strategy_times {
         println!("  {strategy:<42} {:>13.1} ms", time.as_secs_f64() * 1e3);
     }
     let total = sum(&best);

@@ -1,4 +1,5 @@
-//! Compares the linearizability checker with Porcupine. Verdicts must agree.
+//! Compares our linearizability checker with Porcupine, a Go checker called the *peer* below.
+//! Verdicts must agree.
 //!
 //! Measures CPU time for partitioning and search, excluding loading, as the best of several rounds.
 //! We use thread time. Porcupine runs on one CPU and uses process time, to include its garbage
@@ -17,14 +18,16 @@ use crate::porcupine::{self, Porcupine};
 
 /// Measurement rounds. The fastest is reported.
 const ROUNDS: u32 = 9;
+/// The performance target: our time divided by Porcupine's.
 const MAX_TIME_RATIO: f64 = 0.5;
 /// Porcupine's timeout, as a multiple of our time on the same history.
 const TIMEOUT_FACTOR: f64 = 4.0;
 const MIN_TIMEOUT_SECONDS: f64 = 0.5;
-/// Recorded Porcupine times in seconds: c10-ok, half of the etcd logs, and a lower bound for 50
-/// clients appending to ten keys.
+/// Porcupine's recorded time for `c10-ok`, a linearizable ten-client history from its test data.
 const C10_OK_SECONDS: f64 = 0.80e-3;
+/// Porcupine's recorded time for half of Jepsen's etcd logs. Our time for all logs is held to it.
 const ETCD_LOGS_SECONDS: f64 = 0.475;
+/// A lower bound on Porcupine's time for one history of 50 clients appending to ten keys.
 const TEN_KEYS_SECONDS: f64 = 0.24;
 const MAX_SECONDS_WITHOUT_BASELINE: f64 = 1.0;
 
@@ -38,6 +41,7 @@ struct Case {
     baseline: Option<(f64, BaselineScope)>,
 }
 
+/// Which of our times is compared with a recorded baseline.
 #[derive(Clone, Copy)]
 enum BaselineScope {
     AllHistories,

@@ -4,6 +4,7 @@ use std::io::{BufRead, BufReader, Write};
 use std::process::{Child, ChildStdout, Command, Stdio};
 
 /// Reads one `[sql, csv]` JSON request per line and replies with `[cpu_ms, row_count]`.
+/// The CSV text is written to a temporary file, whose path replaces `$file` in the SQL.
 const SCRIPT: &str = r#"
 import duckdb, json, sys, tempfile, time
 connection = duckdb.connect(config={"threads": 1})

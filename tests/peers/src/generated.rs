@@ -7,6 +7,8 @@ use shardlab::check::{History, HistoryRecorder, Input, Output};
 
 pub(crate) const OPERATIONS: u32 = 2_000;
 pub(crate) const CLIENTS: u64 = 50;
+/// A stale read returns a value that was overwritten more than this many steps before it began.
+const MIN_STALENESS_STEPS: u32 = 2_000;
 
 #[derive(Clone, Copy)]
 pub(crate) struct Workload {
@@ -22,7 +24,7 @@ pub(crate) struct Workload {
 }
 
 impl Workload {
-    /// Whether a recorded Porcupine time exists for this workload.
+    /// Whether `check.rs` has a recorded time of the Porcupine checker for this workload.
     pub(crate) fn has_baseline(self) -> bool {
         self.keys == 10 && self.puts + self.cas == 0
     }
@@ -60,14 +62,18 @@ pub(crate) fn generate_pair(workload: Workload, seed: u64) -> (Rc<History>, Rc<H
     unreachable!("no read could be made stale")
 }
 
-/// Simulates clients of an atomic store. Also returns whether the stale read was injected.
+/// Simulates clients of an atomic store. In each step, a random client invokes an operation, has it
+/// take effect, or receives its response. One read is made stale once `stale_read_after` operations
+/// have been invoked; the returned flag says whether that succeeded.
 fn run(workload: Workload, seed: u64, stale_read_after: Option<u32>) -> (History, bool) {
     let mut rng = Rng::derive(seed, 4);
     let mut recorder = HistoryRecorder::new(None);
     let keys: Vec<String> = (0..workload.keys).map(|key| format!("k{key}")).collect();
+    // Each key's values with the step that wrote them, oldest first. Empty means absent.
     let mut store: Vec<Vec<(String, u32)>> = vec![vec![(String::new(), 0)]; keys.len()];
     // A client's pending operation: key, the random percentile that selects the operation type,
     // two operands, invocation step, and the result once the operation has taken effect.
+    // `Err(())` is a compare-and-set mismatch.
     type PendingOp = (usize, u64, String, String, u32, Option<Result<String, ()>>);
     let mut pending: Vec<Option<PendingOp>> = vec![None; CLIENTS as usize];
     let mut names: Vec<String> = (0..CLIENTS).map(|client| format!("c{client}")).collect();
@@ -88,9 +94,10 @@ fn run(workload: Workload, seed: u64, stale_read_after: Option<u32>) -> (History
                 None => format!("{invoked}."),
             };
             let (operand, cas_value) = (value(), value());
+            // With unique values, a compare-and-set must expect the current one to ever succeed.
             let operand = match workload.values {
                 None if op_roll >= workload.appends + workload.puts => {
-                    store[key].last().map_or(String::new(), |it| it.0.clone())
+                    store[key].last().map_or(String::new(), |(text, _)| text.clone())
                 }
                 _ => operand,
             };
@@ -117,7 +124,7 @@ fn run(workload: Workload, seed: u64, stale_read_after: Option<u32>) -> (History
             continue;
         };
         let versions = &mut store[key];
-        let current = versions.last().map_or(String::new(), |it| it.0.clone());
+        let current = versions.last().map_or(String::new(), |(text, _)| text.clone());
         let Some(result) = result else {
             let (next, result) = match op_roll {
                 op_roll if op_roll < workload.appends => {
@@ -145,6 +152,7 @@ fn run(workload: Workload, seed: u64, stale_read_after: Option<u32>) -> (History
             recorder
                 .complete(&names[client], Output::Unknown, invoked)
                 .expect("the client has a pending operation");
+            // The lost operation stays open, so the client continues under a new name.
             names[client].push('\'');
             indeterminate.extend([operand, cas_value]);
             continue;
@@ -155,7 +163,7 @@ fn run(workload: Workload, seed: u64, stale_read_after: Option<u32>) -> (History
             Ok(found) => {
                 let mut found = found;
                 // Pick a value overwritten long before this read that cannot have been rewritten.
-                let cutoff = versions.iter().rposition(|(_, at)| at + 2_000 < started).unwrap_or(0);
+                let cutoff = versions.iter().rposition(|(_, at)| at + MIN_STALENESS_STEPS < started).unwrap_or(0);
                 let stale = versions[..cutoff].iter().rev().find(|(text, _)| {
                     !indeterminate.contains(text)
                         && versions[cutoff..].iter().all(|(other, _)| other != text)

@@ -13,6 +13,7 @@ const SECONDS_MAX: f64 = 2.0;
 /// Maximum slowdown for a tenfold input.
 const GROWTH_MAX: f64 = 15.0;
 
+/// Prints the timings and returns whether they meet their targets.
 pub(crate) fn isolation() -> bool {
     println!("isolation: {ACCESSES} list accesses per transaction; no native baseline available");
     let (small_seconds, large_seconds) =
@@ -46,11 +47,12 @@ fn serial_history(count: u32) -> TxnHistory {
     let mut lists = std::collections::BTreeMap::new();
     for number in 0..count {
         let accesses = (0..ACCESSES).map(|access_index| {
-            // Use a sliding window of keys to keep the lists short.
+            // Switch to 20 fresh keys every 200 transactions to keep the lists short.
             let key =
                 history.symbols.intern(&format!("k{}", number / 200 * 20 + rng.below(20) as u32));
             let list: &mut Vec<_> = lists.entry(key).or_default();
-            if rng.bernoulli(500_000) {
+            let read_probability_ppm = 500_000;
+            if rng.bernoulli(read_probability_ppm) {
                 return MicroOp::ReadList { key, values: list.clone() };
             }
             let value = history.symbols.intern(&format!("{number}.{access_index}"));
@@ -62,9 +64,9 @@ fn serial_history(count: u32) -> TxnHistory {
         let (call_time, return_time, outcome) = (2 * number, 2 * number + 1, TxnOutcome::Committed);
         history.transactions.push(Transaction {
             client,
-            call_time: call_time,
-            return_time: return_time,
-            outcome: outcome,
+            call_time,
+            return_time,
+            outcome,
             accesses,
             display_id: number + 1,
         });

@@ -35,6 +35,7 @@ pub(crate) fn kernel() -> bool {
             &format!("  {nodes} nodes"),
             &measured,
             &target,
+            // The throughput target applies only to the smallest cluster.
             nodes > 5 || ours >= MIN_EVENTS_PER_SECOND,
         );
         rates.push(ours);
@@ -52,7 +53,10 @@ pub(crate) fn kernel() -> bool {
 }
 
 pub(crate) fn event_rate(nodes: u32) -> f64 {
-    rate(|| black_box(ping(nodes, EVENTS)).0)
+    rate(|| {
+        let (event_count, _trace_hash) = black_box(ping(nodes, EVENTS));
+        event_count
+    })
 }
 
 fn bare_heap(nodes: u64) -> u64 {

@@ -1,4 +1,10 @@
 //! Native benchmarks against other implementations. Run with `cargo xtask bench`.
+//!
+//! Arguments select benchmarks by name; without any, all run. Each returns whether it passed.
+//! `seek` measures jumping to a time in a run, `kernel` the simulator's event loop, `groups`
+//! Multi-Raft, `shards` the sharded store, `check` the history checkers and `store` the storage
+//! engines. `survey` selects only the bulk part of `placement`, and `records` only the sqllogictest
+//! part of `sql`.
 
 mod bulk_placement;
 mod check;
@@ -25,9 +31,10 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() {
     let names: Vec<String> = std::env::args().skip(1).collect();
+    const NODE_COUNT: u32 = 5;
     // Native baselines for the browser benchmarks.
     for (name, rate) in [
-        ("kernel-rate", (|| kernel::event_rate(5)) as fn() -> f64),
+        ("kernel-rate", (|| kernel::event_rate(NODE_COUNT)) as fn() -> f64),
         ("session-rate", raft::session_rate),
         ("sql-time", sql::mean_query_ms),
     ] {

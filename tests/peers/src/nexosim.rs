@@ -1,4 +1,5 @@
-//! The ping workload in single-threaded NeXosim, without faults, tracing or hashing.
+//! A throughput baseline for our simulator: nodes in a ring exchange pings in NeXosim, a
+//! third-party discrete-event simulator. It runs on one thread, without faults or tracing.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;

@@ -22,6 +22,7 @@ use crate::measure::report_target;
 
 const VNODES: u32 = 150;
 const KEYS: usize = 65_536;
+const BATCH_KEYS: usize = 4_096;
 const ROUNDS: usize = 11;
 const ROUND_DURATION: Duration = Duration::from_millis(10);
 
@@ -263,12 +264,14 @@ fn time_lookups(contestants: &[Contestant]) -> Vec<(f64, f64)> {
         for (index, (_, lookup)) in contestants.iter().enumerate() {
             let (mut count, mut sum, start) = (0_u64, 0_u64, cpu_time());
             while cpu_time() - start < ROUND_DURATION {
-                let first = (count as usize * 997) % (KEYS - 4_096);
-                sum = sum.wrapping_add(lookup(black_box(&keys[first..first + 4_096])));
-                count += 4_096;
+                // A prime multiplier scatters the batches over the keys.
+                let first = (count as usize * 997) % (KEYS - BATCH_KEYS);
+                sum = sum.wrapping_add(lookup(black_box(&keys[first..first + BATCH_KEYS])));
+                count += BATCH_KEYS as u64;
             }
             black_box(sum);
             let nanos = (cpu_time() - start).as_nanos() as f64 / count as f64;
+            // Round 0 is a warm-up.
             if round > 0 {
                 times[index].push(nanos);
             }
@@ -329,6 +332,7 @@ fn plain_maglev(size: u32, permutations: &[(u32, u32)]) -> Vec<u32> {
     }
 }
 
+/// Runs the benchmarks and returns whether all of them met their targets.
 pub(crate) fn placement() -> bool {
     let mut passed = true;
     for (nodes, max_ratio) in [(10, 0.30), (100, 0.25), (1_000, 0.12)] {
@@ -341,8 +345,8 @@ pub(crate) fn placement() -> bool {
         let ratio_of = |name: &str| {
             all.iter()
                 .zip(&timings)
-                .find(|((n, _), _)| n.starts_with(name))
-                .map_or(1.0, |(_, f)| f.1)
+                .find(|((contestant, _), _)| contestant.starts_with(name))
+                .map_or(1.0, |(_, (_nanos, ratio))| *ratio)
         };
         let ring = ratio_of("ring");
         passed &= report_target(

@@ -99,8 +99,11 @@ fn build(driver: &Path, scratch: &Path) -> Result<PathBuf, String> {
     Err(stderr.trim().lines().last().unwrap_or("go build failed without output").to_owned())
 }
 
-/// Serializes a history for the driver. Omits unobservable operations. Pending operations return at
-/// the end, as Porcupine cannot represent them otherwise.
+/// Serializes a history for the driver: a header, one hex line for each symbol (an interned key or
+/// value), and a `call` line and a `back` (return) line for each operation.
+///
+/// Omits unobservable operations. Pending operations, whose return time is `OPEN`, return at the
+/// end, as Porcupine cannot represent them otherwise.
 fn dump(history: &History, limit: f64) -> Result<String, String> {
     let mut events: Vec<(u32, String)> = Vec::new();
     let mut appends = false;

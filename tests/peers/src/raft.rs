@@ -169,6 +169,7 @@ type Node = ours::Node<Bytes>;
 struct ShardlabCluster {
     nodes: Vec<(Node, ours::Durable<Bytes>, Rng)>,
     committed: [usize; 3],
+    /// Undelivered messages as (sender, receiver, message).
     queue: VecDeque<(NodeId, NodeId, ours::Message<Bytes>)>,
     effects: Vec<Effect<Node>>,
     messages: u64,
@@ -203,10 +204,9 @@ impl ShardlabCluster {
         let id = NodeId(index as u32);
         act(node, &mut Context::new(id, Time(0), rng, &mut effects));
         // Writes are durable immediately, so their completion timers fire at once.
-        let mut first = 0;
-        while first < effects.len() {
+        while !effects.is_empty() {
             let mut fired = None;
-            for effect in effects.drain(first..) {
+            for effect in effects.drain(..) {
                 match effect {
                     Effect::Send { to, message } => self.queue.push_back((id, to, message)),
                     Effect::Persist(write) => write.apply(durable),
@@ -218,7 +218,6 @@ impl ShardlabCluster {
                     Effect::Halt | Effect::ReadDisk { .. } => {}
                 }
             }
-            first = 0;
             if let Some(timer) = fired {
                 node.on_timer(timer, &mut Context::new(id, Time(0), rng, &mut effects));
             }
@@ -313,6 +312,7 @@ fn simulate_cluster(proposals: u64) -> u64 {
     u64::from(world.seq())
 }
 
+/// Runs the Raft benchmarks and returns whether all met their targets.
 pub(crate) fn raft() -> bool {
     println!("raft: three nodes in memory, 16-byte entries, 100,000 proposals, vs raft-rs 0.7.0");
     let mut passed = true;
@@ -328,11 +328,12 @@ pub(crate) fn raft() -> bool {
             }
             our_costs.push(ShardlabCluster::run(batch));
         }
-        let (our_nanos, peer_nanos) = (nanos(&mut our_costs), nanos(&mut peer_costs));
-        let ratio = our_nanos.0 / peer_nanos.0;
+        let (our_best, our_median) = nanos(&mut our_costs);
+        let (peer_best, peer_median) = nanos(&mut peer_costs);
+        let ratio = our_best / peer_best;
         let target = format!(
             "at most {max_ratio}: best {:.0} ns per proposal against {:.0}, median {:.0} against {:.0}",
-            our_nanos.0, peer_nanos.0, our_nanos.1, peer_nanos.1
+            our_best, peer_best, our_median, peer_median
         );
         let name = format!("  {batch} at a time, CPU against raft-rs");
         passed &= report_target(&name, &format!("{ratio:.2}"), &target, ratio <= max_ratio);
@@ -340,7 +341,7 @@ pub(crate) fn raft() -> bool {
         let peer = peer_costs[0].messages as f64 / PROPOSALS as f64;
         let target = format!("at most {max_messages}; raft-rs {peer:.4}");
         let name = format!("  {batch} at a time, messages per proposal");
-        // The last batch is partial.
+        // The last batch is partial but still costs a full batch's eight messages.
         let slack = 8.0 / PROPOSALS as f64;
         passed &= report_target(
             &name,

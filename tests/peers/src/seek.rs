@@ -1,4 +1,5 @@
-//! Seek latency and memory use for a million events.
+//! Measures the time to seek (jump to a simulated time) in a run of a million events, and the run's
+//! memory use.
 
 use std::time::Instant;
 
@@ -14,6 +15,7 @@ const SEEKS: u32 = 200;
 const SEEK_MS_MAX: f64 = 100.0;
 const MEMORY_MB_MAX: f64 = 200.0;
 
+/// Runs the benchmark and returns whether it met its targets.
 pub(crate) fn seek() -> bool {
     let before = resident_mb();
     let mut session = run_events(LABS, RING_SCENARIO, EVENTS);

@@ -15,6 +15,7 @@ use crate::measure::report_target;
 const USERS: i64 = 100_000;
 const LOOKUPS: i64 = 10_000;
 const ROUNDS: usize = 9;
+const ORDER_COLUMNS: usize = 6;
 
 const TABLES: &str = "
     create table users (id integer primary key, country text, email text);
@@ -93,7 +94,7 @@ fn copy_tables(from: &mut Cluster, sqlite: &Connection, duck: &mut Option<DuckDb
                 Value::Integer(number) => rusqlite::types::Value::Integer(*number),
                 value => value.to_text(Dialect::Postgres).into(),
             });
-            insert.execute(rusqlite::params_from_iter(values)).expect("row access failed");
+            insert.execute(rusqlite::params_from_iter(values)).expect("insert failed");
         }
         if let Some(duck) = duck {
             duck.load(
@@ -110,15 +111,20 @@ fn copy_tables(from: &mut Cluster, sqlite: &Connection, duck: &mut Option<DuckDb
         .expect("failed to create the index");
 }
 
-/// Native baseline for wasm: geometric mean of each query's best milliseconds on one shard.
+/// The geometric mean of each query's best time on one shard, for comparison with the wasm build.
 pub(crate) fn mean_query_ms() -> f64 {
-    let (mut orders, mut min) = (OrdersBenchmark::new(1), [f64::MAX; 4]);
-    for index in 0..60 {
-        min[index % 4] = min[index % 4].min(time_ms(|| assert!(orders.run_query(index % 4))).0);
+    const REPETITIONS: usize = 15;
+    let (mut orders, mut best_ms) = (OrdersBenchmark::new(1), [f64::MAX; 4]);
+    for _ in 0..REPETITIONS {
+        for (query_index, best) in best_ms.iter_mut().enumerate() {
+            let (elapsed_ms, ()) = time_ms(|| assert!(orders.run_query(query_index)));
+            *best = best.min(elapsed_ms);
+        }
     }
-    min.iter().product::<f64>().powf(0.25)
+    best_ms.iter().product::<f64>().powf(1.0 / best_ms.len() as f64)
 }
 
+/// Runs the comparison and returns whether every time ratio is within its limit.
 pub(crate) fn sql() -> bool {
     let (OrdersBenchmark(mut single), OrdersBenchmark(mut sharded)) =
         (OrdersBenchmark::new(1), OrdersBenchmark::new(8));
@@ -157,6 +163,7 @@ pub(crate) fn sql() -> bool {
         compare("eight shards vs one", &sharded_ms, &single_ms, 1.2);
     }
     for (label, column, max) in [("by key", "id", 1.5), ("by an index", "user_id", 1.0)] {
+        // A prime stride scatters the lookups over the key range.
         let keys = || (0..LOOKUPS).map(|index| 1 + index * 7_919 % USERS);
         let text = format!("select * from orders where {column} = $1");
         let literal_queries: Vec<String> =
@@ -168,12 +175,13 @@ pub(crate) fn sql() -> bool {
         let read = |mut rows: rusqlite::Rows<'_>| {
             let mut count = 0;
             while let Some(row) = rows.next().expect("row access failed") {
-                count += (0..6).filter(|index| row.get_ref(*index).is_ok()).count() / 6;
+                count += (0..ORDER_COLUMNS).filter(|index| row.get_ref(*index).is_ok()).count() / ORDER_COLUMNS;
             }
             count
         };
         let mut times = [const { Vec::new() }; 4];
         for _ in 0..=ROUNDS {
+            // Each variant yields its milliseconds and row count.
             let all: [(f64, usize); 4] = [
                 time_ms(|| {
                     keys().map(|it| read(sqlite_prepared.query([it]).expect("query failed"))).sum()
@@ -205,14 +213,15 @@ pub(crate) fn sql() -> bool {
                 }),
             ];
             assert!(all.iter().all(|it| it.1 == all[0].1), "{label}: {all:?}");
-            times.iter_mut().zip(all).for_each(|(all, (it, _))| all.push(it));
+            times.iter_mut().zip(all).for_each(|(series, (ms, _))| series.push(ms));
         }
-        let unprepared_ratio = ratio(&times[3], &times[2]);
+        let [sqlite_prepared_ms, prepared_ms, sqlite_unprepared_ms, unprepared_ms] = times;
+        let unprepared_ratio = ratio(&unprepared_ms, &sqlite_unprepared_ms);
         println!(
             "{LOOKUPS} lookups {label}: {:.1} ms; unprepared {unprepared_ratio:.2}x of SQLite's",
-            median(&times[1])
+            median(&prepared_ms)
         );
-        compare("prepared, vs SQLite", &times[1], &times[0], max);
+        compare("prepared, vs SQLite", &prepared_ms, &sqlite_prepared_ms, max);
     }
     passed
 }

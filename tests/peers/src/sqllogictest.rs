@@ -71,11 +71,11 @@ fn parenthesize(text: &str) -> Option<String> {
     Some(statements.iter().map(|it| format!("{it};")).collect())
 }
 
-/// Our AST without source positions.
+/// Our AST's debug output, without span offsets and expression heights.
 fn normalized_ast(text: &str) -> Option<String> {
     let statements = parse(text, Dialect::Sqlite).ok()?;
     let debug_text = format!("{statements:?}");
-    let is_position = |word: &&str| ["from:", "to:", "height:"].contains(word);
+    let is_position = |word: &&str| ["start:", "end:", "height:"].contains(word);
     let mut previous = "";
     let words = debug_text.split(' ').filter(|word| {
         let is_number = word.starts_with(|it: char| it.is_ascii_digit());
@@ -84,6 +84,7 @@ fn normalized_ast(text: &str) -> Option<String> {
     Some(words.collect())
 }
 
+/// Returns whether both comparisons met their targets.
 pub(crate) fn sqllogictest() -> bool {
     let mut paths = Vec::new();
     collect_test_files(
@@ -103,11 +104,13 @@ pub(crate) fn sqllogictest() -> bool {
             Cluster::new(Settings { shards: 1, dialect: Dialect::Sqlite, ..Settings::default() });
         let sqlite = Connection::open_in_memory().expect("failed to open SQLite");
         for batch in records.chunks(500) {
-            our_ms += time_ms(|| batch.iter().for_each(|it| drop(cluster.run(&it.sql)))).0;
+            let (elapsed_ms, ()) = time_ms(|| batch.iter().for_each(|it| drop(cluster.run(&it.sql))));
+            our_ms += elapsed_ms;
             let run_sqlite = |text: &str| {
                 sqlite.prepare(text)?.query_map([], |_| Ok(()))?.collect::<Result<(), _>>()
             };
-            sqlite_ms += time_ms(|| batch.iter().for_each(|it| drop(run_sqlite(&it.sql)))).0;
+            let (elapsed_ms, ()) = time_ms(|| batch.iter().for_each(|it| drop(run_sqlite(&it.sql))));
+            sqlite_ms += elapsed_ms;
         }
         for record in &records {
             count += 1;

@@ -12,8 +12,10 @@ use crate::sql::{median, time_ms};
 
 const SCHEMA: &str = include_str!("../../../cli/src/sql/tpch/schema.sql");
 const QUERIES: &str = include_str!("../../../cli/src/sql/tpch/queries.sql");
+/// Timed runs per query. One more run comes first as a warm-up, which `median` ignores.
 const ROUNDS: usize = 5;
 
+/// Returns whether the performance target is met, or true if DuckDB is not installed.
 pub(crate) fn tpch() -> bool {
     let Some(mut duck) = DuckDb::new() else { return true };
     let mut cluster = Cluster::new(Settings { shards: 1, ..Settings::default() });
@@ -30,7 +32,8 @@ pub(crate) fn tpch() -> bool {
     };
     macro_rules! load {
         ($($table:literal $generator:ident $record:ident),*) => {$(
-            let generator = generators::$generator::new(0.1, 1, 1);
+            let (scale_factor, part, part_count) = (0.1, 1, 1);
+            let generator = generators::$generator::new(scale_factor, part, part_count);
             load($table, &mut generator.iter().map(|row| Box::new(csv::$record::new(row)) as _));
         )*};
     }

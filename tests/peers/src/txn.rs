@@ -34,6 +34,10 @@ const CONCURRENCY: usize = 8;
 const ACCOUNTS: i64 = 1_000;
 const CHECKED_TXNS: u32 = 100_000;
 const ACCESSES_PER_TXN: u32 = 4;
+/// In parts per million.
+const FIFTY_PERCENT: u32 = 500_000;
+
+/// Runs the benchmarks and returns whether they met all targets.
 
 pub(crate) fn txn() -> bool {
     println!("txn: {ROWS} rows in memory; {STATEMENTS_PER_TXN} statements in each transaction");
@@ -201,7 +205,7 @@ fn map_scans() -> f64 {
 fn sibench(level: IsolationLevel) -> f64 {
     run_interleaved(level, SIBENCH_ROWS, |rng, statements| {
         let key = rng.below(SIBENCH_ROWS as u64) as i64;
-        statements.push(match rng.bernoulli(500_000) {
+        statements.push(match rng.bernoulli(FIFTY_PERCENT) {
             true => Statement::Read(Filter::Value(key)),
             false => Statement::Update(Filter::Key(key), Assignment::By(1)),
         });
@@ -281,7 +285,7 @@ fn time_checker(count: u32) -> f64 {
     for txn in 0..count {
         for _ in 0..ACCESSES_PER_TXN {
             let key = symbols.intern(&format!("k{}", rng.below(1_000)));
-            if rng.bernoulli(500_000) {
+            if rng.bernoulli(FIFTY_PERCENT) {
                 number += 1;
                 versions.push(Version { writer: Some(txn), key, number, value, is_retained: true });
                 newest.insert(key, number);
@@ -297,6 +301,7 @@ fn time_checker(count: u32) -> f64 {
         }
     }
     let transactions = (0..count).map(|call| {
+        // Without a client or a return time, transactions have no session or real-time order.
         let (client, return_time, outcome) = (ABSENT, OPEN, TxnOutcome::Committed);
         Transaction {
             client,

@@ -1,4 +1,7 @@
 //! Benchmarks of the wasm build in headless Chromium.
+//!
+//! `dist` is the directory of the built page. Each benchmark returns whether it met its targets.
+//! The kernel is the bare event simulator; a session runs a whole scenario on it.
 
 use std::path::Path;
 
@@ -12,6 +15,7 @@ use crate::static_server::StaticServer;
 use crate::webdriver::{Engine, Window};
 
 const EVENTS: u64 = 2_000_000;
+const KERNEL_NODES: u32 = 5;
 /// Events simulated before the first seek.
 const SEEK_EVENTS: u64 = 1_000_000;
 const SEEKS: u32 = 200;
@@ -24,7 +28,7 @@ const PLACEMENT_ROUNDS: u64 = 3;
 /// Compares simulator throughput in wasm with a fresh native measurement.
 pub(super) fn kernel(dist: &Path) -> Result<bool, String> {
     let native = native("kernel-rate")?;
-    let rate = rate(dist, "bench_kernel", &[5.into(), EVENTS.into()])?;
+    let rate = rate(dist, "bench_kernel", &[KERNEL_NODES.into(), EVENTS.into()])?;
     let ratio = rate / native;
     let measured = format!("{:.2} M events/s", rate / 1e6);
     let target = format!("0.65 of native at least; it is {ratio:.2} of {:.2} M/s", native / 1e6);
@@ -48,7 +52,8 @@ pub(super) fn raft_session(dist: &Path) -> Result<bool, String> {
 /// Compares four SQL queries in wasm with a fresh native measurement.
 pub(super) fn sql(dist: &Path) -> Result<bool, String> {
     let native = native("sql-time")?;
-    let (_site, window) = release_page(dist)?;
+    let (_server, window) = release_page(dist)?;
+    // Each query's best time of 15 rounds, in milliseconds.
     let times = window.run_async("return [...window.wasmBindings.bench_sql(15)];", &[])?;
     let times: Vec<f64> =
         times.as_array().into_iter().flatten().filter_map(Value::as_f64).collect();
@@ -64,7 +69,7 @@ pub(super) fn sql(dist: &Path) -> Result<bool, String> {
 
 /// Events per second of a wasm export that returns its event count.
 fn rate(dist: &Path, function: &str, arguments: &[Value]) -> Result<f64, String> {
-    let (_site, window) = release_page(dist)?;
+    let (_server, window) = release_page(dist)?;
     let script = "const [name, args, rounds] = arguments;
         let best = 0;
         for (let round = 0; round < rounds; round += 1) {
@@ -79,9 +84,10 @@ fn rate(dist: &Path, function: &str, arguments: &[Value]) -> Result<f64, String>
 
 /// Measures seek latency and memory use over a million events.
 pub(super) fn seek(dist: &Path) -> Result<bool, String> {
-    let (_site, window) = release_page(dist)?;
+    let (_server, window) = release_page(dist)?;
     let mut rng = Rng::derive(7, 7);
     let seek_fractions: Vec<f64> = (0..SEEKS).map(|_| rng.below(1_000_000) as f64 / 1e6).collect();
+    // Returns the event count, the wasm memory size in bytes, then each seek time in milliseconds.
     let script = "return [...window.wasmBindings.bench_seek(...arguments)];";
     let result = window
         .run_async(script, &[RING_SCENARIO.into(), SEEK_EVENTS.into(), json!(seek_fractions)])?;
@@ -138,24 +144,27 @@ const WORKER: &str = "
     // An empty job keeps the module's load time out of the measurements.
     await run({ Sweep: { scenario: '', files: [], seeds: { start: 0, end: 0 } } }, isDone);";
 
-/// Times each placement strategy from the worker's progress messages.
+/// Times each placement strategy from the worker's progress messages. `Placing.finished` counts the
+/// strategies that are done, and `Total` follows the last. Each of the returned `rows` is
+/// [strategy, milliseconds, share of keys moved by one more node].
 const COMPARE_PLACEMENTS: &str = "
     const [text, rounds] = arguments;
     let best = null;
-    for (let job = 1; job <= rounds; job += 1) {
+    for (let round = 1; round <= rounds; round += 1) {
         const began = performance.now();
         const responses = await run({ Compare: { scenario: text, at_micros: 0, files: [] } }, isDone);
-        const all = performance.now() - began;
+        const totalMs = performance.now() - began;
         const rows = responses.filter(({ response }) => response.Row)
             .map(({ response: { Row }, took }) => [Row.strategy, took, Row.cells[2]]);
-        let [keys, placed] = [0, 0];
+        let [keyGenerationMs, placed] = [0, 0];
         for (const { response, took } of responses) {
-            const now = response.Placing?.finished ?? response.Total;
-            if (now === undefined) break;
-            if (now > placed) rows[placed][1] += took; else keys += took;
-            placed = now;
+            const finished = response.Placing?.finished ?? response.Total;
+            if (finished === undefined) break;
+            if (finished > placed) rows[placed][1] += took; else keyGenerationMs += took;
+            placed = finished;
         }
-        if (!best || all < best.all) best = { all, keys, rows, messages: responses.length };
+        if (!best || totalMs < best.totalMs)
+            best = { totalMs, keyGenerationMs, rows, messages: responses.length };
     }
     worker.terminate();
     return best;";
@@ -168,19 +177,19 @@ pub(super) fn placement(dist: &Path) -> Result<bool, String> {
         text += &format!("place {name}: {strategy}, 10 nodes\n");
     }
     text += "load 1000000 keys \"{tenant}:{n}\"\n";
-    let (_site, window) = release_page(dist)?;
+    let (_server, window) = release_page(dist)?;
     let result = window.run_async(
         &format!("{WORKER}{COMPARE_PLACEMENTS}"),
         &[text.into(), PLACEMENT_ROUNDS.into()],
     )?;
     let number = |value: &Value| value.as_f64().unwrap_or(f64::NAN);
     println!("bulk placement in a Chromium worker, including lookup timing");
-    println!("  {:<42} {:>13.1} ms", "key generation and hashing", number(&result["keys"]));
+    println!("  {:<42} {:>13.1} ms", "key generation and hashing", number(&result["keyGenerationMs"]));
     for row in result["rows"].as_array().into_iter().flatten() {
         let (strategy, moved) = (row[0].as_str().unwrap_or(""), row[2].as_str().unwrap_or(""));
         println!("  {strategy:<42} {:>13.1} ms   one more node moves {moved}", number(&row[1]));
     }
-    let total_ms = number(&result["all"]);
+    let total_ms = number(&result["totalMs"]);
     let target = format!("2000 ms at most; {} worker messages", number(&result["messages"]));
     Ok(report_target(
         "  total, from request to response",
@@ -212,7 +221,7 @@ const CHECK_HISTORY: &str = "
 
 /// Checks 100,000 transactions in the worker.
 pub(super) fn isolation_checker(dist: &Path) -> Result<bool, String> {
-    let (_site, window) = release_page(dist)?;
+    let (_server, window) = release_page(dist)?;
     let result = window.run_async(&format!("{WORKER}{CHECK_HISTORY}"), &[100_000.into()])?;
     let elapsed_ms = result["took"].as_f64().filter(|_| result["holds"] == true);
     let elapsed_ms = elapsed_ms
@@ -227,11 +236,11 @@ pub(super) fn isolation_checker(dist: &Path) -> Result<bool, String> {
 }
 
 pub(super) fn release_page(dist: &Path) -> Result<(StaticServer, Window), String> {
-    let site = StaticServer::open(dist)?;
+    let server = StaticServer::open(dist)?;
     let window = Window::open(Engine::Chromium)?;
-    window.navigate(&site.address())?;
+    window.navigate(&server.address())?;
     window.wait_until("window.wasmBindings")?;
-    Ok((site, window))
+    Ok((server, window))
 }
 
 /// Runs the named native measurement from `tests/peers`.
@@ -240,6 +249,7 @@ fn native(name: &str) -> Result<f64, String> {
         .arg(name)
         .output();
     let output = output.map_err(|error| format!("cargo run: {error}"))?;
-    let rate: Value = serde_json::from_slice(&output.stdout).map_err(|error| error.to_string())?;
-    rate.as_f64().ok_or_else(|| "no rate".to_owned())
+    let measurement: Value =
+        serde_json::from_slice(&output.stdout).map_err(|error| error.to_string())?;
+    measurement.as_f64().ok_or_else(|| format!("{name} did not print a number"))
 }

@@ -38,18 +38,21 @@ fn measure<const N: usize>(
     Ok(values)
 }
 
+/// Returns whether every protocol has its expected costs.
 pub(super) fn commit() -> Result<bool, String> {
     let mut passed = true;
     for (protocol, target) in EXPECTED_COSTS {
+        // `transfer-writes` counts forced log writes, each of which takes a consensus round.
         let names = ["latency", "transfer-messages", "transfer-writes"];
         let mut found = measure("network latency 10ms\ndisk sync 0ms", protocol, 5, names)?;
+        // Convert the latency from seconds to message delays of 10 ms.
         found[0] = (found[0] * 100.0).round();
         let label = format!("{protocol}: delays, messages, rounds");
         let format_costs = |costs: [f64; 3]| costs.map(|cost| cost.to_string()).join(", ");
         passed &=
             report_target(&label, &format_costs(found), &format_costs(target), found == target);
     }
-    // The paper does not describe its network, so only the shapes can be compared.
+    // The Spanner paper does not describe its network, so only the trends can be compared.
     println!("\nparticipants      mean       p99     Spanner's mean       p99");
     for (shards, spanner_micros) in SPANNER_LATENCIES {
         let [spanner_mean, spanner_p99] = spanner_micros.map(|it| it as f64 / 1e3);

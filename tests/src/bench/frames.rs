@@ -33,7 +33,7 @@ const PLAY: &str = "
     const [from, times] = [simTime(), []];
     document.querySelector('[data-role=play]').click();
     while (times.length < 2 || times.at(-1) - times[0] < 6000) times.push(await new Promise(requestAnimationFrame));
-    const gaps = times.slice(1).map((it, at) => it - times[at]).sort((one, other) => one - other);
+    const gaps = times.slice(1).map((time, index) => time - times[index]).sort((one, other) => one - other);
     return [gaps.length * 1000 / (times.at(-1) - times[0]), gaps[Math.floor(gaps.length * .95)], (simTime() - from) / 1e6];";
 
 /// Milliseconds from clicking Pause to the next paint.
@@ -44,8 +44,10 @@ const PAUSE: &str = "
     await new Promise(resolve => requestAnimationFrame(() => setTimeout(resolve)));
     return performance.now() - began;";
 
+/// Measures the page built in `dist` and returns whether it meets every target.
 pub(super) fn frames(dist: &Path) -> Result<bool, String> {
     let mut passed = true;
+    // The gallery scenario below compares eight clusters. Each view has a button that selects it.
     for (view, role) in [("results", "show-results"), ("nodes", "show-ring")] {
         passed &= with_page(dist, "gallery=reads-laboratory", |window| {
             window.click(&format!("[data-role='{role}']"))?;
@@ -54,6 +56,7 @@ pub(super) fn frames(dist: &Path) -> Result<bool, String> {
     }
     // One simulated minute produces over a million events.
     passed &= with_page(dist, &encode_link(&RING_SCENARIO.replace("600s", "60s")), |window| {
+        // Fork the run and show both branches side by side.
         window.click("[data-role='section-branches'] button")?;
         window.click("[data-role='fork']")?;
         window.click("[data-role='branch-compare']")?;
@@ -61,7 +64,7 @@ pub(super) fn frames(dist: &Path) -> Result<bool, String> {
         measure_frame_rate(window, "  two runs of a million events")
     })?;
     let placements: String =
-        (1..=16).map(|at| format!("place p{at}: ring, 100 nodes, 20 vnodes\n")).collect();
+        (1..=16).map(|number| format!("place p{number}: ring, 100 nodes, 20 vnodes\n")).collect();
     let placements =
         format!("end 20s\n{placements}load 10000 keys \"user:{{n}}\"\nat 3s join n101\n");
     for (label, text) in [("1000 nodes", THOUSAND_NODES_SCENARIO), ("16 placements", &placements)] {
@@ -98,8 +101,9 @@ fn with_page(
     link: &str,
     measure: impl Fn(&Window) -> Result<bool, String>,
 ) -> Result<bool, String> {
-    let (_site, window) = release_page(dist)?;
+    let (_server, window) = release_page(dist)?;
     window.resize(1440, 900)?;
+    // Wait for the last section of the gallery, so that its rendering is not measured.
     window.find(".theme:last-child .card")?;
     window.run(OPEN, &[json!(format!("{link}&at=1000000"))])?;
     window.find("[data-role='play']")?;
@@ -108,7 +112,7 @@ fn with_page(
 
 fn measure_frame_rate(window: &Window, label: &str) -> Result<bool, String> {
     let played = window.run_async(PLAY, &[])?;
-    let [rate, p95, seconds] = [0, 1, 2].map(|at| played[at].as_f64().unwrap_or_default());
+    let [rate, p95, seconds] = [0, 1, 2].map(|index| played[index].as_f64().unwrap_or_default());
     let target = format!("58 at least; p95 {p95:.1} ms a frame, {seconds:.1} s of the run");
     Ok(report_target(label, &format!("{rate:.1} frames/s"), &target, rate >= 58.0 && seconds > 0.0))
 }

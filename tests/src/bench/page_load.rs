@@ -33,6 +33,8 @@ const LATENCY_MS: u32 = 40;
 const CPU_SLOWDOWN: u32 = 4;
 
 /// Records the first interactive frame and the longest task before it.
+/// The start page is interactive once the static placeholder is gone and its demo shows the add
+/// button and all four nodes.
 const INSTRUMENTATION: &str = "
     globalThis.longest = 0;
     new PerformanceObserver((list) => {
@@ -48,6 +50,7 @@ const INSTRUMENTATION: &str = "
     };
     poll();";
 
+/// Benchmarks the built site in `dist`. Returns whether all targets were met.
 pub(super) fn page_load(dist: &Path) -> Result<bool, String> {
     let plain = paths::scratch().join("one-line");
     paths::create_dir(&plain)?;
@@ -83,6 +86,7 @@ pub(super) fn page_load(dist: &Path) -> Result<bool, String> {
 }
 
 /// Reports the time to interactive from a host that compresses with `encoding`.
+/// Returns whether the target was met.
 fn interactive(dist: &Path, encoding: Encoding) -> Result<bool, String> {
     let site = StaticServer::compressed(dist, encoding)?;
     let [time, longest_task, kilobytes] = throttled_loads(&site, 1)?;

@@ -1,4 +1,4 @@
-//! Script time per frame while the stage renders a busy scenario.
+//! Script time per frame while the stage (the page's cluster drawing) renders a busy scenario.
 
 use std::path::Path;
 
@@ -21,7 +21,7 @@ load     5000 keys \"user:{n}\"
 traffic  c: 5000/s, 80% get 20% put
 ";
 
-/// Times every callback of a frame, and the distance between frames.
+/// Records the start time of each frame and the total duration of its callbacks.
 const INSTRUMENTATION: &str = "
     window.frameDurations = []; window.frameStarts = [];
     const requestFrame = window.requestAnimationFrame.bind(window);
@@ -51,9 +51,9 @@ const FRAME_STATS: &str = "
     const watch = setInterval(() => minPainted = Math.min(minPainted, painted()), 50);
     await new Promise(resolve => setTimeout(resolve, 6000));
     clearInterval(watch);
-    const taken = window.frameDurations.slice(from).sort((one, other) => one - other);
-    return [taken.length / 6, taken[taken.length >> 1] ?? 0, taken[Math.floor(taken.length * .99)] ?? 0,
-            taken[taken.length - 1] ?? 0, document.querySelectorAll('[data-role=storage]').length, minPainted,
+    const durations = window.frameDurations.slice(from).sort((one, other) => one - other);
+    return [durations.length / 6, durations[durations.length >> 1] ?? 0, durations[Math.floor(durations.length * .99)] ?? 0,
+            durations[durations.length - 1] ?? 0, document.querySelectorAll('[data-role=storage]').length, minPainted,
             document.querySelector('.speed output').textContent];";
 
 pub(super) fn stage(dist: &Path) -> Result<bool, String> {
@@ -64,7 +64,8 @@ pub(super) fn stage(dist: &Path) -> Result<bool, String> {
         .devtools("Page.addScriptToEvaluateOnNewDocument", &json!({ "source": INSTRUMENTATION }))?;
     window.navigate(&format!("{}#{}&at=2000000", site.address(), encode_link(BUSY_SCENARIO)))?;
     window.find("[data-role='play']")?;
-    // Let the simulation finish first, so that only playback is measured.
+    // Let the simulation finish first, so that only playback is measured. Until then, an overlay
+    // covers the part of the timeline that has not been computed.
     window.wait_until("!document.querySelector('.unknown') || document.querySelector('.unknown').style.display === 'none'").ok();
     window.click("[data-role='play']")?;
     let frames = window.run_async(FRAME_STATS, &[])?;

@@ -18,7 +18,7 @@ const LINEARIZABLE_ETCD_LOGS: [&str; 10] =
     ["002", "005", "007", "018", "025", "031", "038", "045", "048", "049"];
 
 impl KnownHistory {
-    /// Checked-in histories. File names encode the format and the verdict.
+    /// Checked-in histories. A file name starts with `<format>.yes.` if it is linearizable.
     #[must_use]
     pub fn golden() -> Vec<Self> {
         let files = paths::files(&paths::root().join("tests/golden/histories"));
@@ -45,6 +45,7 @@ impl KnownHistory {
             known.collect::<Vec<_>>()
         };
         let etcd = |name: &str| LINEARIZABLE_ETCD_LOGS.iter().any(|number| name.contains(number));
+        // The Knossos corpus's linearizable histories are those named `memstress*`.
         let found = [
             load_dir("etcd", "etcd", &etcd),
             load_dir("porcupine-kv", "kv", &|name| name.contains("ok")),
@@ -53,7 +54,7 @@ impl KnownHistory {
         dir.is_dir().then(|| found.concat())
     }
 
-    /// Describes the mismatch if the checker's verdict differs from the known one.
+    /// Describes the mismatch if our checker, which `oracle` runs, differs from the known verdict.
     pub fn check(&self, oracle: &mut OracleClient) -> Result<Option<String>, String> {
         let file = self.file.display().to_string();
         let bytes = std::fs::read(&self.file).map_err(|error| format!("{file}: {error}"))?;

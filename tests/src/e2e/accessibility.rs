@@ -1,4 +1,8 @@
 //! Accessibility: keyboard use, small screens, zoom and axe-core audits.
+//!
+//! The lab page runs a scenario and draws its nodes on the *stage*. `LabPage` wraps the test
+//! context, so `lab.0` is the `TestContext`. Tests that load the app in an iframe set
+//! `page_started` themselves, which distinguishes their failures from a page that never loaded.
 
 use serde_json::Value;
 
@@ -13,6 +17,7 @@ pub(super) fn supports_keyboard(ctx: &mut TestContext<'_>) -> Result<(), String>
     lab.wait_for("the clock to advance", |lab| Ok(lab.time_micros()? > 100_000))?;
     lab.0.window.key("Space")?;
     lab.wait_for("playback to pause", |lab| Ok(!lab.is_playing()?))?;
+    // The shortcut `2` selects the second node, and `c` crashes the selected node.
     lab.0.window.key("2")?;
     lab.0.window.find("[data-role='node-panel'][data-node='n2']")?;
     lab.0.window.key("c")?;
@@ -114,7 +119,7 @@ pub(super) fn touch_targets_are_large_enough(ctx: &mut TestContext<'_>) -> Resul
     let is_chromium = ctx.window.engine == Engine::Chromium;
     let mut undersized = Vec::new();
     for (name, millis) in
-        TOUCH_TARGET_PAGES.into_iter().filter(|it| is_chromium || it.0 == "shards-join")
+        TOUCH_TARGET_PAGES.into_iter().filter(|(name, _)| is_chromium || *name == "shards-join")
     {
         let args = [ctx.address.clone().into(), name.into(), (millis * 1_000).into()];
         let found = ctx.window.run_async(include_str!("touch.js"), &args)?;
@@ -132,6 +137,7 @@ pub(super) fn supports_forced_colors(ctx: &mut TestContext<'_>) -> Result<(), St
         lab.0.notes.push("skipped: only Chromium emulates forced colours".to_owned());
         return Ok(());
     }
+    // Seek to the middle of the timeline, where the log has committed entries.
     window.click_center(".lanes")?;
     window.find(".log-key .cell.committed")?;
     let force = |value: &str| {
@@ -194,12 +200,14 @@ fn check_narrow_layout(ctx: &mut TestContext<'_>) -> Result<(), String> {
     )?;
     lab.0.window.click("#tab-log")?;
     lab.0.window.find("[data-role='section-log'] .fold-body")?;
+    // Run until the next event that matches "delivered".
     lab.0.window.click("[data-role='until-log']")?;
     lab.0.window.type_text("delivered")?;
     lab.0.window.key("Enter")?;
     lab.wait_for("the run to stop at an event", |lab| {
         Ok(lab.time_micros()? > 0 && !lab.is_playing()?)
     })?;
+    // All six placement diagrams of this scenario must be drawn.
     lab.0.open("#gallery=paper-eight-to-nine&view=nodes")?;
     lab.0.window.wait_until(
         "document.querySelectorAll('.stages [data-role=survey]:has(rect, circle)').length === 6",
@@ -231,12 +239,14 @@ pub(super) fn start_page_passes_axe_audit(ctx: &mut TestContext<'_>) -> Result<(
     audit(ctx)?;
     // Negative control: axe-core must flag an image without alt text.
     ctx.window.run("document.querySelector('main').append(new Image())", &[])?;
-    let detected = !ctx.notes.is_empty() || audit(ctx).is_err();
+    let was_audit_skipped = !ctx.notes.is_empty();
+    let detected = was_audit_skipped || audit(ctx).is_err();
     ensure(detected, "axe-core did not flag an image without alt text")
 }
 
 pub(super) fn lab_passes_axe_audit(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, RING_SCENARIO)?;
+    // Include the scenario language reference in the audit.
     lab.expand_section("book")?;
     let LabPage(ctx) = lab;
     audit_both_themes(ctx)

@@ -1,10 +1,13 @@
 //! Scenario editing: UI actions, undo, diagnostics and branches.
+//!
+//! `lab` is the page object of the lab screen, and `lab.0.window` is its browser window.
 
 use super::lab;
 use super::{RING_SCENARIO, TestContext, ensure};
 
 pub(super) fn node_actions_support_undo(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, RING_SCENARIO)?;
+    // Clicking the timeline seeks to that time.
     lab.0.window.click_center(".lanes")?;
     lab.wait_for("the seek to finish", |lab| Ok(lab.time_micros()? > 0))?;
     let before = lab.scenario_text()?;
@@ -53,6 +56,7 @@ pub(super) fn shows_diagnostics(ctx: &mut TestContext<'_>) -> Result<(), String>
     ensure(lab.scenario_text()? == before, "a rejected paste changed the scenario")
 }
 
+/// Searches the keyword reference and inserts an example line from it.
 pub(super) fn searches_reference(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, RING_SCENARIO)?;
     let before = lab.scenario_text()?;
@@ -81,6 +85,7 @@ pub(super) fn searches_reference(ctx: &mut TestContext<'_>) -> Result<(), String
 const LAB_SCENARIOS: [(&str, &str); 5] = [
     ("end 2s\nring 3 nodes, 8 vnodes\n", ".lab [data-role='storage']"),
     ("end 2s\nraft 3 nodes\nc1: put x 1\n", ".lab [data-role='replica']"),
+    // The page has a different layout for `place`, which simulates no machines.
     (
         "end 2s\nplace a: jump, 4 nodes\nload 100 keys \"k:{n}\"\n",
         ".lab.papered .stage-drawing > g",
@@ -110,6 +115,7 @@ pub(super) fn switches_between_labs(ctx: &mut TestContext<'_>) -> Result<(), Str
             switch_to(first)?;
         }
     }
+    // A scenario without a cluster offers one starter button per lab; the fourth is Raft's.
     lab.set_text(LAB_SCENARIOS[4].0)?;
     lab.0.window.click("[data-role='blank'] button:nth-of-type(4)")?;
     lab.wait_for_scenario_text("raft 5 nodes")?;

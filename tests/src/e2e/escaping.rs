@@ -1,4 +1,6 @@
 //! User text must not inject markup or disturb bidirectional text order.
+//!
+//! `lab` is the page that runs a scenario; `lab.0` is its `TestContext`, which drives the browser.
 
 use serde_json::{Value, json};
 
@@ -79,7 +81,8 @@ pub(super) fn escapes_user_text(ctx: &mut TestContext<'_>) -> Result<(), String>
         let shown = lab.0.window.run(shown, &[])?;
         let has =
             |at: usize, content: &str| shown[at].as_str().is_some_and(|it| it.contains(content));
-        Ok(has(0, IMAGE) && has(1, IMAGE) && has(2, SCRIPT) && has(2, IMAGE))
+        let (heading, title, caption) = (0, 1, 2);
+        Ok(has(heading, IMAGE) && has(title, IMAGE) && has(caption, SCRIPT) && has(caption, IMAGE))
     })?;
     ensure_no_injection(&lab)?;
     // Open an event in the inspector.
@@ -93,11 +96,12 @@ pub(super) fn escapes_user_text(ctx: &mut TestContext<'_>) -> Result<(), String>
         format!("{SCRIPT}{IMAGE} {ARABIC_TEXT}")
     ]);
     let found = lab.0.window.run(FIND_MISORDERED_WORDS, &[user_strings])?;
+    let (checked_pairs, misordered) = (&found[0], &found[1]);
     ensure(
-        found[0].as_u64() > Some(3),
+        checked_pairs.as_u64() > Some(3),
         format!("too few right-to-left words were rendered: {found}"),
     )?;
-    ensure(found[1] == json!([]), format!("words are out of order: {}", found[1]))?;
+    ensure(*misordered == json!([]), format!("words are out of order: {misordered}"))?;
     // A bidi override is rejected and must not affect the diagnostic.
     lab.set_text("ring 3 nodes\nat 1s caption \"a\u{202e}b\"\n")?;
     let is_left_to_right = "const words = document.querySelector('.bad .editor-said')?.firstChild;

@@ -1,10 +1,10 @@
-//! Scenario and image export.
+//! Scenario and image export. `lab` is the page that runs a scenario; `lab.0` is its test context.
 
 use super::{RING_SCENARIO, TestContext, ensure, lab};
 
 const CAPTURE_DOWNLOADS: &str = "window.downloads = [];
-    const make = URL.createObjectURL.bind(URL);
-    URL.createObjectURL = blob => { window.lastBlob = blob; return make(blob); };
+    const createUrl = URL.createObjectURL.bind(URL);
+    URL.createObjectURL = blob => { window.lastBlob = blob; return createUrl(blob); };
     HTMLAnchorElement.prototype.click = function () {
         if (!this.download) return;
         const inline = /^data:([^;,]+)/.exec(this.href);
@@ -15,6 +15,8 @@ const CAPTURE_DOWNLOADS: &str = "window.downloads = [];
         });
     };";
 
+/// Takes a menu entry, a file name and a minimum size. Returns the download's MIME type, followed
+/// by `full` if it exceeds that size.
 const CLICK_EXPORT: &str = "const menu = document.querySelector(\"button[aria-label='Export']\");
     if (menu.ariaExpanded !== 'true') menu.click();
     const waitFor = async (probe) => {
@@ -51,12 +53,14 @@ pub(super) fn exports_scenario_and_images(ctx: &mut TestContext<'_>) -> Result<(
 
 pub(super) fn exports_logs(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, super::raft::RAFT_SCENARIO)?;
+    // Seek by clicking the middle of the timeline.
     lab.0.window.click_center(".lanes")?;
     lab.wait_for("the seek to finish", |lab| Ok(lab.time_micros()? > 0))?;
     lab.0.window.run(CAPTURE_DOWNLOADS, &[])?;
     let args = ["Image as SVG".into(), "shardlab.svg".into(), 2_000.into()];
     lab.0.window.run_async(CLICK_EXPORT, &args)?;
-    // The image must contain every visible log cell and the row labels.
+    // The SVG must parse and contain every visible Raft log cell, the row labels (node and term, as
+    // in `n1 t2`), the scenario's title ("Five agree") with the time, and the legend.
     let script = "const picture = new DOMParser().parseFromString(await window.lastBlob.text(), 'image/svg+xml');
         const viewport = document.querySelector('.logs-scroll').getBoundingClientRect();
         const names = document.querySelector('.log-row .log-name').getBoundingClientRect();

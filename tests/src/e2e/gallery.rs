@@ -1,4 +1,7 @@
 //! The start page, the gallery, and agreement of wasm and native traces.
+//!
+//! The *hero* is the live demo on the start page. `LabPage` wraps the test context (`lab.0`) for
+//! the page that runs a scenario.
 
 use super::lab::LabPage;
 use super::{TestContext, ensure};
@@ -36,6 +39,7 @@ pub(super) fn card_opens_its_scenario(ctx: &mut TestContext<'_>) -> Result<(), S
 }
 
 pub(super) fn cards_work_without_previews(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    // Make requests for JSON files, which hold the previews, fail.
     ctx.open_with_fault("missing", "json", "")?;
     ctx.window.find(".previews-failed")?;
     ctx.window.click(".card-link")?;
@@ -44,6 +48,7 @@ pub(super) fn cards_work_without_previews(ctx: &mut TestContext<'_>) -> Result<(
 
 pub(super) fn navigates_by_topic(ctx: &mut TestContext<'_>) -> Result<(), String> {
     ctx.open("")?;
+    // Returns the focused heading, whether it was scrolled into view, and its first scenario.
     let jump_to_topic = "const theme = [...document.querySelectorAll('[data-role=themes] button')]
             .find(it => it.textContent.startsWith(arguments[0]));
         theme.click();
@@ -63,6 +68,7 @@ pub(super) fn navigates_by_topic(ctx: &mut TestContext<'_>) -> Result<(), String
         format!("unexpected jump target: {raft}"),
     )?;
     ctx.window.run(jump_to_topic, &["Client histories".into()])?;
+    // Open the form for importing a history file.
     ctx.window.click("[data-role='own-history']")?;
     let lab = LabPage(ctx);
     lab.wait_until_open()?;

@@ -22,6 +22,7 @@ pub(super) fn searches_gallery_and_follows_path(ctx: &mut TestContext<'_>) -> Re
     ctx.window.click(".path li a[href='#gallery=raft-election']")?;
     let lab = LabPage(ctx);
     lab.wait_until_open()?;
+    // The lab replaces the gallery name in the URL with the encoded scenario, which is longer.
     lab.0.window.wait_until("!location.hash.includes('gallery=') && location.hash.length > 40")?;
     lab.0.window.click("[data-role='next-step']")?;
     lab.0

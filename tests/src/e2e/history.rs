@@ -1,4 +1,6 @@
 //! The history view: violations, keyboard navigation and imports.
+//!
+//! `lab.0` is the `TestContext` that a `LabPage` wraps.
 
 use super::lab;
 use super::{TestContext, ensure};
@@ -43,7 +45,7 @@ pub(super) fn shows_violation(ctx: &mut TestContext<'_>) -> Result<(), String> {
         witness_count == 3,
         format!("expected a counterexample of 3 operations, found {witness_count}"),
     )?;
-    ensure(lab.0.window.find_all(".operation.culprit")?.len() == 1, "nothing is marked")?;
+    ensure(lab.0.window.find_all(".operation.culprit")?.len() == 1, "exactly one operation should be marked as the culprit")?;
     ensure(
         !lab.0.window.find_all(".history-fault")?.is_empty(),
         "the partition is not marked on the time axis",
@@ -101,6 +103,7 @@ pub(super) fn checks_imported_history(ctx: &mut TestContext<'_>) -> Result<(), S
     lab.0.window.find("[data-role='history-intake']")?;
     lab.0.window.run(UPLOAD_FILE, &[jepsen_log(1_700).into()])?;
     wait_for_text(&lab, "history-verdict", "not linearizable")?;
+    // Each operation takes two lines, so the final stale read returns on line 2 * 1701.
     wait_for_text(&lab, "history-reason", "Line 3402: get 1 of client 4")?;
     wait_for_text(&lab, "history-took", "parsed and checked in")?;
     let timing = text_of(&lab, "history-took")?;

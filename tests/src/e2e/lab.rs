@@ -1,4 +1,6 @@
-//! Page object for the lab screen.
+//! Page object for the lab screen, on which a scenario is edited and played.
+//!
+//! `LabPage` wraps the test's context, so `self.0.window` is the WebDriver browser window.
 
 use super::{TestContext, ensure};
 
@@ -116,7 +118,7 @@ pub(super) fn open<'a, 'b>(
     ctx: &'a mut TestContext<'b>,
     text: &str,
 ) -> Result<LabPage<'a, 'b>, String> {
-    // Comparison scenarios would default to the results view.
+    // A scenario that compares clusters would otherwise open on its result charts, not its nodes.
     open_with_params(ctx, text, "&view=nodes")
 }
 

@@ -1,4 +1,6 @@
 //! Share links, damaged links and embedding.
+//!
+//! `lab` is a `LabPage`, the page that runs a scenario; `lab.0` is its `TestContext`.
 
 use shardlab::session::encode_link;
 
@@ -18,6 +20,7 @@ pub(super) fn opens_at_linked_time(ctx: &mut TestContext<'_>) -> Result<(), Stri
 
 pub(super) fn shares_and_survives_a_reload(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, RING_SCENARIO)?;
+    // Clicking the timeline's lanes seeks.
     lab.0.window.click_center(".lanes")?;
     lab.wait_for("the seek to finish", |lab| Ok(lab.time_micros()? > 0))?;
     lab.select_node("n3")?;
@@ -39,6 +42,7 @@ pub(super) fn reports_damaged_link(ctx: &mut TestContext<'_>) -> Result<(), Stri
     let damaged: String = link.chars().take(link.len() * 2 / 3).collect();
     let cases = [
         (damaged.as_str(), "The editor shows the part that could be recovered."),
+        // The number before the dot is the version of the link format.
         ("9.what-is-this", "a newer version of Shardlab. Ask the sender"),
         ("what-is-this", "not a Shardlab link. Ask the sender"),
     ];

@@ -1,4 +1,7 @@
 //! Loading the page: slow, damaged and missing files, updates, offline mode and the CSP.
+//!
+//! `lab.0` is the `TestContext` that a `LabPage` wraps. A storage node in the start page's hero
+//! section shows that the wasm module is running.
 
 use std::time::Duration;
 
@@ -28,7 +31,7 @@ const SCENARIO_PER_LAB: [&str; 11] = [
 const STARTUP_ATTEMPTS: u32 = 20;
 
 impl TestContext<'_> {
-    /// Opens the page with a fault injected into files whose names end in `files`.
+    /// Opens the page with a fault injected into files whose names end in `file_suffix`.
     pub(super) fn open_with_fault(
         &mut self,
         fault: &str,
@@ -51,6 +54,7 @@ impl TestContext<'_> {
 
 pub(super) fn shows_progress(ctx: &mut TestContext<'_>) -> Result<(), String> {
     ctx.open_with_fault("stalled", "wasm", "")?;
+    // The download stalls halfway. `DOMMatrix.a` is the horizontal scale of the progress bar.
     let fraction = "new DOMMatrix(document.getElementById('shell-done').style.transform).a";
     ctx.window.wait_until(&format!("Math.abs({fraction} - 0.5) < 0.01"))?;
     ctx.wait_for_status("No data received")?;
@@ -151,6 +155,7 @@ pub(super) fn releases_memory(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = super::lab::open(ctx, RING_SCENARIO)?;
     let window = &lab.0.window;
     // Grow the heap by about 200 MB, as a run of a million events would.
+    // Returning to the start page must then reload the document, which clears `window.isOld`.
     let grow = "(await wasmBindings.default()).memory.grow(3000); window.isOld = true;
         setTimeout(() => { location.hash = ''; }, 200)";
     window.run_async(grow, &[])?;

@@ -196,6 +196,7 @@ impl<'a> TestContext<'a> {
         self.reopen(url_suffix)
     }
 
+    /// Appends `path` to the base URL's origin (`scheme://host`).
     fn host_url(&self, path: &str) -> String {
         self.address.split('/').take(3).collect::<Vec<_>>().join("/") + path
     }
@@ -222,6 +223,7 @@ impl<'a> TestContext<'a> {
         // A fragment change alone does not reload, so go through a blank page.
         self.go_blank()?;
         self.window.navigate(&format!("{}{url_suffix}", self.address))?;
+        // Trunk sets this global once the WebAssembly module has started.
         self.window.wait_until("window.wasmBindings")?;
         self.page_started = true;
         Ok(())

@@ -16,6 +16,8 @@ const FIND_OVERLAPS: &str = include_str!("overlap.js");
 /// Scenarios rotate through these widths.
 const WIDTHS: [u32; 7] = [320, 1024, 390, 1280, 768, 1440, 2560];
 const WIDTHS_PER_SCENARIO: usize = 3;
+/// Ten seconds, assumed for a scenario without an `end` statement.
+const DEFAULT_END: Time = Time(10_000_000);
 
 /// A sample, since each scenario takes seconds. Listed by name so that new scenarios do not shift
 /// the width rotation.
@@ -62,15 +64,17 @@ pub(super) fn text_does_not_overlap(ctx: &mut TestContext<'_>) -> Result<(), Str
     ensure(all || files.len() == samples.len(), "a sampled scenario no longer exists")?;
     for (index, file) in files.iter().enumerate() {
         let name = name(file);
-        let end = parse(LABS, &paths::read(file)?).0.end.unwrap_or(Time(10_000_000));
+        let (scenario, _diagnostics) = parse(LABS, &paths::read(file)?);
+        let midpoint_micros = scenario.end.unwrap_or(DEFAULT_END).0 / 2;
         let widths: Vec<u32> = WIDTHS
             .into_iter()
             .cycle()
             .skip(index * WIDTHS_PER_SCENARIO % WIDTHS.len())
             .take(width_count)
             .collect();
-        let args = [json!(ctx.address), json!(name), json!(end.0 / 2), json!(widths)];
+        let args = [json!(ctx.address), json!(name), json!(midpoint_micros), json!(widths)];
         let pairs = ctx.window.run_async(FIND_OVERLAPS, &args)?;
+        // Later failures are test failures, as opposed to a page that never loaded.
         ctx.page_started = true;
         overlaps.extend(pairs.as_array().into_iter().flatten().map(ToString::to_string));
     }

@@ -1,4 +1,7 @@
 //! The placement lab: dragging, strategy comparison and key files.
+//!
+//! A `place` statement declares a key placement that is analyzed without simulating a cluster.
+//! The page draws one diagram for each.
 
 use super::lab;
 use super::{TestContext, ensure};
@@ -29,6 +32,7 @@ place    a: rendezvous, 300 nodes
 load     60000 keys \"user:{n}\"
 every    100ms from 1s until 5s weight n1 2
 ";
+/// Drags the element `from` onto the element `to`, or to the point `x`, `y` if `to` is empty.
 
 const DRAG: &str = "
     const [from, to, x, y] = arguments;
@@ -53,6 +57,7 @@ pub(super) fn dragging_adds_and_removes_nodes(ctx: &mut TestContext<'_>) -> Resu
         Ok(lab.0.window.find_all("[data-role='survey-node'][data-node$='.n5']")?.len() == 4)
     })?;
     let node = "[data-role='survey-node'][data-node='a.n2']";
+    // Dragging a node out of its diagram, here to the window's corner, removes it.
     lab.0.window.run(DRAG, &[node.into(), "".into(), 2.into(), 2.into()])?;
     lab.wait_for_scenario_text("leave n2")?;
     lab.wait_for("n2 to be gone", |lab| {
@@ -154,6 +159,7 @@ pub(super) fn looks_up_key_owner(ctx: &mut TestContext<'_>) -> Result<(), String
     lab.expand_section("where")?;
     lab.0.window.click("[data-role='where-key']")?;
     lab.0.window.type_text("user:42")?;
+    // The panel has a section for each of the four placements and for five real products.
     lab.wait_for("the key's owners", |lab| {
         Ok(lab.0.window.find_all("[data-role='where-one']")?.len() == 9)
     })?;
@@ -212,7 +218,8 @@ pub(super) fn switches_key_column(ctx: &mut TestContext<'_>) -> Result<(), Strin
         &UPLOAD_FILE.replace("missing-file", "keys"),
         &[format!("id,tenant\n{}", rows.concat()).into()],
     )?;
-    // All rows share one tenant, so with four nodes the peak-to-mean load is 4.
+    // Each case is a button's position, its column, and how the displayed peak-to-mean load starts.
+    // All rows share one tenant, so that load is 4 once n5 has joined the three-node variant.
     for (position, column, balance) in [(2, "tenant", "4"), (1, "id", "1.")] {
         let button = format!("[data-role='columns'] button:nth-of-type({position})");
         window.find(&button)?;

@@ -1,4 +1,6 @@
 //! Playback: play, pause, step and seek.
+//!
+//! `RING_SCENARIO` lasts five seconds. `lab.0` is the `TestContext` that a `LabPage` wraps.
 
 use super::lab::{self, LabPage};
 use super::{RING_SCENARIO, TestContext, ensure};
@@ -68,8 +70,8 @@ pub(super) fn runs_until_matching_event(ctx: &mut TestContext<'_>) -> Result<(),
 pub(super) fn explains_verdicts(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let text = format!("{RING_SCENARIO}at 1s join n5\nexpect joins = 1\n");
     let lab = lab::open(ctx, &text)?;
-    // Both verdicts are hidden until the run ends or the user reveals them. Only one has a causing
-    // event.
+    // A verdict is the result of an `expect` line; `RING_SCENARIO` contributes the first. Both are
+    // hidden until the run ends or the user reveals them.
     lab.0.window.find("[data-role='reveal']")?;
     let early = lab.0.window.find_all("[data-verdict='good'], [data-mark='verdict']")?;
     ensure(early.is_empty(), "a verdict was shown before it was decided")?;
@@ -77,6 +79,7 @@ pub(super) fn explains_verdicts(ctx: &mut TestContext<'_>) -> Result<(), String>
     lab.wait_for("both verdicts", |lab| {
         Ok(lab.0.window.find_all("[data-role='verdicts'] [data-verdict='good'] .link")?.len() == 2)
     })?;
+    // The links read "Decided at …" and, for the verdict that an event supports, "Show evidence …".
     let content = "return [...document.querySelectorAll('[data-role=verdicts] .link')]
         .map(one => one.textContent.split(' ')[0]).join(' ')";
     let output = lab.0.window.run(content, &[])?;
@@ -94,12 +97,14 @@ fn near(lab: &LabPage<'_, '_>, at: u64) -> Result<bool, String> {
 /// Under load, messages are painted on a canvas. They become selectable again on pause.
 pub(super) fn uses_canvas_under_load(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let text = "end 60s\nnetwork latency 10ms..20ms\nring 4 nodes\ntraffic c: 1500/s\n";
+    // The link opens the run at 6 s with event 50,000 selected.
     ctx.open(&format!("#{}&at=6000000&sel=.50000", shardlab::session::encode_link(text)))?;
     let lab = lab::LabPage(ctx);
     lab.wait_until_open()?;
     lab.wait_for("the linked time", |lab| Ok(lab.time_micros()? == 6_000_000))?;
     let window = lab.0.window;
     window.find("[data-role='event-panel'] > .events li")?;
+    // `data-flight` marks the selectable element of an in-flight message.
     window.find(".lab [data-flight]")?;
     window.click("[data-role='play']")?;
     window.wait_until("document.querySelector('.lab canvas').dataset.painted > 0 && !document.querySelector('[data-flight]')")?;

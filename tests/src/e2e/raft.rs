@@ -1,4 +1,6 @@
 //! The Raft lab: elections, logs, client requests and narration.
+//!
+//! `lab.0` is the `TestContext` that a `LabPage` wraps.
 
 use super::lab::{self, LabPage};
 use super::{TestContext, ensure};
@@ -84,6 +86,7 @@ pub(super) fn supports_keyboard(ctx: &mut TestContext<'_>) -> Result<(), String>
     )?;
     lab.0.window.key("<")?;
     lab.wait_for("the first step again", |lab| Ok(lab.time_micros()? == 1_000_000))?;
+    // A digit selects the node with that number.
     lab.0.window.key("2")?;
     lab.0.window.find("[data-role='node-panel'][data-node='n2']")?;
     // The log grid uses a roving tabindex.
@@ -119,6 +122,7 @@ pub(super) fn supports_keyboard(ctx: &mut TestContext<'_>) -> Result<(), String>
 
 pub(super) fn sends_requests(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, RAFT_SCENARIO)?;
+    // Clicking the timeline seeks. The `ask` section holds the form for client requests.
     lab.0.window.click_center(".lanes")?;
     lab.wait_for("the seek to finish", |lab| Ok(lab.time_micros()? > 0))?;
     lab.expand_section("ask")?;
@@ -148,7 +152,7 @@ pub(super) fn sends_requests(ctx: &mut TestContext<'_>) -> Result<(), String> {
     lab.wait_for("the middle of the run", |lab| {
         Ok((2_000_000..4_000_000).contains(&lab.time_micros()?))
     })?;
-    // Taking over removes future statements; undo restores them.
+    // Taking manual control of the run removes future statements; undo restores them.
     lab.0.window.click("[data-role='take-over']")?;
     lab.wait_for("future statements to be removed", |lab| {
         Ok(!lab.scenario_text()?.contains("And come back"))
@@ -181,11 +185,12 @@ pub(super) fn ranks_clusters_by_metric(ctx: &mut TestContext<'_>) -> Result<(), 
     let lab = lab::open(ctx, READ_MODES_SCENARIO)?;
     let initial = ranking_cell(&lab, "local", "throughput")?;
     run_until(&lab, "leader")?;
-    // Click by script, because the button is deep in a scrolling panel.
+    // Show whole-run metrics. Click by script, because the button is deep in a scrolling panel.
     lab.0.window.run("document.querySelector('[data-role=metrics-whole]').click()", &[])?;
     lab.0.window.find("[data-role='metrics-luck']")?;
     let marked = lab.0.window.find_all("[data-role='metrics-ranking'] :is(.best, .worst)")?.len();
     ensure(marked == 0, format!("{marked} cells were ranked after only one seed"))?;
+    // Rerun with more seeds. Cells are ranked only where all seeds agree.
     lab.0.window.run("document.querySelector('[data-role=metrics-luck]').click()", &[])?;
     lab.wait_for("the best to be marked", |lab| {
         Ok(ranking_cell(lab, "local", "messages-per-read")?.contains("(best)"))
@@ -232,6 +237,7 @@ pub(super) fn announces_events(ctx: &mut TestContext<'_>) -> Result<(), String> 
     lab.wait_for("the crash announcement", announced("1 s: n1 crashes"))?;
     lab.0.window.key("End")?;
     lab.wait_for("the verdict announcement", announced("1 of 2 expectations hold"))?;
+    // After its timestamp, each announcement must name a node or report on the expectations.
     let without_subject =
         "return window.announcements.filter(text => text && !/: (n|.*expect)/.test(text))";
     let without_subject = lab.0.window.run(without_subject, &[])?;

@@ -1,4 +1,7 @@
 //! The results view: summary, charts and parameter sweeps.
+//!
+//! `lab.0` is the `TestContext` that a `LabPage` wraps. A *fork* or branch is a saved variant of
+//! the scenario.
 
 use super::{TestContext, accessibility, ensure, lab};
 
@@ -37,6 +40,7 @@ at 2s    wipe n1
 expect   failed = 0
 expect   not durable
 ";
+/// Stores the text of an exported file in `window.downloaded`, and throws to stop the download.
 const CAPTURE_DOWNLOAD: &str = "URL.createObjectURL = blob => { blob.text().then(it => (window.downloaded = it)); throw blob; }";
 
 fn eval_string(lab: &lab::LabPage<'_, '_>, script: &str) -> Result<String, String> {
@@ -67,7 +71,7 @@ pub(super) fn shows_summary_and_charts(ctx: &mut TestContext<'_>) -> Result<(), 
     lab.0.window.find(".stage:not(.small) [data-role='storage']")?;
     lab.0.window.key("r")?;
     lab.0.window.find("[data-role='bars'] [data-metric] [data-cluster='near']")?;
-    // CSV and SVG exports include the share link.
+    // CSV and SVG exports include the share link, whose fragment starts with `#1.`.
     lab.0.window.run(CAPTURE_DOWNLOAD, &[])?;
     for (kind, expected) in [
         ("csv", "\n\"p99\",\"near\",\"0."),
@@ -93,6 +97,7 @@ pub(super) fn marks_best_after_more_seeds(ctx: &mut TestContext<'_>) -> Result<(
     window.find("[data-role='bars'] [data-metric='p50'] [data-cluster='near']")?;
     let marked = window.run("return document.querySelectorAll('.bar.best').length", &[])?;
     ensure(marked == 0, format!("{marked} bars were marked best after only one seed"))?;
+    // Rerun with more seeds.
     window.click("[data-role='luck']")?;
     window.find("[data-metric='p50'] .bar.best[data-cluster='near']").map(drop)
 }
@@ -100,6 +105,7 @@ pub(super) fn marks_best_after_more_seeds(ctx: &mut TestContext<'_>) -> Result<(
 pub(super) fn overlays_branch(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open_with_params(ctx, super::RING_SCENARIO, "&view=results")?;
     lab.0.window.find("[data-role='answer']")?;
+    // Create a fork, and overlay it on the charts.
     lab.0.window.key("b")?;
     lab.0.window.click("[data-role='lay-over']")?;
     let names = "[...document.querySelectorAll('.chart-name')].map(it => it.textContent).join(' ')";
@@ -123,6 +129,7 @@ pub(super) fn overlays_seed(ctx: &mut TestContext<'_>) -> Result<(), String> {
         &format!("{TWO_CLUSTERS_SCENARIO}expect   p99(near) < 20ms\n"),
         "",
     )?;
+    // The band shades the expected range. The click overlays a run with the next seed.
     lab.0.window.find(".chart .course-band")?;
     lab.0.window.click("[data-role='lay-seed']")?;
     lab.wait_for_text("[data-role=answer]", "With seed 4: ")?;
@@ -139,6 +146,7 @@ pub(super) fn overlays_seed(ctx: &mut TestContext<'_>) -> Result<(), String> {
 
 pub(super) fn defers_verdicts(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, CAPTIONED_SCENARIO)?;
+    // Wait for the "Show verdicts now" button and a node's load gauge.
     lab.0.window.find("[data-role='reveal']")?;
     lab.0.window.find("[data-role='gauge']")?;
     ensure(

@@ -1,4 +1,6 @@
 //! Printing, panic recovery, reduced motion and the scripting API.
+//!
+//! `lab` is a `LabPage`, the page that runs a scenario; `lab.0` is its `TestContext`.
 
 use std::io::Read;
 
@@ -7,8 +9,8 @@ use serde_json::Value;
 
 use super::{ANIMATIONS_SETTLED, RING_SCENARIO, TestContext, ensure, lab};
 
-/// Applies print styles on screen, awaits the `SETTLED` placeholder, and returns the visible
-/// selectors.
+/// Applies print styles on screen and returns those selectors in `arguments[0]` that are visible.
+/// The caller replaces `SETTLED` with a promise that resolves when animations have finished.
 const VISIBLE_IN_PRINT: &str = "const rules = [];
     const gather = (list) => { for (const rule of list) {
         if (rule instanceof CSSMediaRule && rule.conditionText === 'print')
@@ -76,6 +78,7 @@ fn pages(pdf: &[u8]) -> usize {
             text.push_str(&content);
         }
     }
+    // A following `s` makes it `/Pages`, an inner node of the page tree.
     let pages = |needle: &str| {
         text.match_indices(needle)
             .filter(|(at, _)| !text[at + needle.len()..].starts_with('s'))
@@ -118,6 +121,7 @@ pub(super) fn panic_preserves_scenario(ctx: &mut TestContext<'_>) -> Result<(), 
     lab.wait_until_open()
 }
 
+/// Watches playback for 2.6 s and returns the number of clock updates and of animation frames.
 const COUNT_CLOCK_UPDATES: &str =
     "const clock = () => document.querySelector('[data-role=clock]').dataset.at;
     let moves = 0, frames = 0, before = clock();
@@ -170,6 +174,7 @@ pub(super) fn exposes_script_api(ctx: &mut TestContext<'_>) -> Result<(), String
         return [report.ok, report.events > 100, window.shardlab.parse(arguments[0]).title,
                 window.shardlab.sweep(arguments[0], 1, 3).length, window.shardlab.version()];";
     let output = ctx.window.run(script, &[RING_SCENARIO.into()])?;
+    // The sweep covers the seeds `1..3`, so it has two reports.
     let expected = serde_json::json!([true, true, "Four nodes", 2, env!("CARGO_PKG_VERSION")]);
     ensure(output == expected, format!("window.shardlab answers {output}"))?;
     // Invalid input must not crash the page.

@@ -1,4 +1,6 @@
 //! Runs end-to-end flows, with one thread per browser.
+//!
+//! A flow is a named test that drives the page as a user would.
 
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -55,6 +57,7 @@ pub fn run(options: &Options) -> Result<bool, String> {
             scope.spawn(|| runner.run_flows(*engine, &concurrent));
         }
     });
+    // The exclusive flow counts frames, so no other browser may run at the same time.
     for engine in &options.engine {
         runner.run_flows(*engine, &exclusive);
     }

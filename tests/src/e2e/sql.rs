@@ -1,4 +1,7 @@
 //! The SQL console.
+//!
+//! Most tests first click the center of the timeline, which seeks past the statements that create
+//! and fill the table. `ann` and `bob` are scripted clients; the console runs statements as `you`.
 
 use super::{TestContext, accessibility, ensure, lab};
 
@@ -63,6 +66,7 @@ pub(super) fn compares_shard_keys_and_plans(ctx: &mut TestContext<'_>) -> Result
     window.type_text(" id from t where n = 7")?;
     window.key("Control+Enter")?;
     lab.wait_for_text("[data-role=sql-list]", "select id from t where n = 7")?;
+    // Sharding by `n` instead of `id` lets the query read one shard instead of three.
     window.click("[data-role=sql-rekey] summary")?;
     window.click("[data-role=sql-rekey] button:nth-child(2)")?;
     lab.wait_for_text("[data-role=sql-compared] td", "3 → 1")?;
@@ -143,6 +147,7 @@ pub(super) fn defers_long_statement_in_link(ctx: &mut TestContext<'_>) -> Result
     let long =
         "at 1s bob: run \"select count(*) from generate_series(1, 40000000) i where i % 8 = 0\"\n";
     let lab = lab::open(ctx, &format!("{}{long}", SQL_SCENARIO.replace("3s", "2s")))?;
+    // The notice quotes the slow statement, followed by its result.
     lab.wait_for_text("[data-role=halted]", "”: 5000000")?;
     lab.wait_for_text("[data-role=halted]", "1 of 1 expectations passed")?;
     lab.0.window.click("[data-role=halted] [data-role=sql-anyway]")?;

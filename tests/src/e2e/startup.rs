@@ -1,4 +1,8 @@
 //! Page startup and the static loading page.
+//!
+//! `index.html` shows a static copy of the start page (the *shell*) until the wasm app mounts.
+//! `open_with_fault` takes a download fault and the suffix of the files that it affects. A *split*
+//! build keeps the labs in a second wasm file.
 
 use std::time::Duration;
 

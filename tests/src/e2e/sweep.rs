@@ -1,9 +1,12 @@
-//! Seed sweeps, shrinking and nemesis selection.
+//! Browser tests of the sweep panel. A sweep runs a scenario under many seeds and shows a grid with
+//! one cell per seed. Shrinking minimizes a failing scenario, and a nemesis injects random faults.
+//!
+//! `lab.0` is the `TestContext` that a `LabPage` wraps.
 
 use super::lab;
 use super::{TestContext, ensure};
 
-/// Fails under every seed; either fault alone is sufficient.
+/// Fails under every seed: either fault alone makes some keys unavailable (`unavailable-now`).
 const FAILING_SCENARIO: &str = "\
 title    A key out of reach
 seed     7
@@ -49,7 +52,7 @@ pub(super) fn sweeps_seeds_and_shrinks_failures(ctx: &mut TestContext<'_>) -> Re
     let tally = text_of(&lab, "sweep-tally")?;
     ensure(
         tally == "always unavailable-now = 0 failing seeds: 12",
-        format!("the count says {tally}"),
+        format!("unexpected failure tally: {tally}"),
     )?;
     ensure(
         lab.0.window.find_all("[data-role='seeds'] [data-seed]")?.len() == 12,
@@ -144,6 +147,7 @@ pub(super) fn passes_axe_audit(ctx: &mut TestContext<'_>) -> Result<(), String> 
     lab.0.window.click("[data-role='sweep-start']")?;
     lab.wait_for("the shrunk scenario", |lab| Ok(!text_of(lab, "shrunk")?.is_empty()))?;
     lab.wait_for("the sweep to finish", |lab| {
+        // The selector matches the cells of seeds that are still pending.
         Ok(lab.0.window.find_all(".seeds .ahead")?.is_empty())
     })?;
     let lab::LabPage(ctx) = lab;

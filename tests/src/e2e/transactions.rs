@@ -1,4 +1,6 @@
 //! The transaction and storage labs: keyboard use, phone layout and axe-core audits.
+//!
+//! `lab.0` is the `TestContext` that a `LabPage` wraps.
 
 use super::{TestContext, accessibility, ensure, lab};
 
@@ -26,13 +28,16 @@ engine   a: lsm levelled, 1000 keys, 2 workers, reads 50%
 
 pub(super) fn explains_reads_and_anomalies(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, NON_REPEATABLE_READ_SCENARIO)?;
+    // The End key seeks to the end of the run; the rewind button only provides the focus.
     lab.focus_and_press("[data-role=to-start]", "End")?;
     lab.wait_for_text("[data-role=source]", "t2's 12 is newer than its snapshot")?;
     lab.wait_for_text("[data-role=found]", "non-repeatable read on x")?;
+    // Explore all interleavings of the two transactions: 10 for each of the two databases.
     lab.focus_and_press("[data-role=orders-start]", "Enter")?;
     lab.0
         .window
         .wait_until("document.querySelectorAll('[data-role=order-map] a').length === 20")?;
+    // Compare the isolation levels, then run the Hermitage suite on the emulated products.
     lab.focus_and_press("[data-sheet=levels] summary", "Enter")?;
     lab.focus_and_press("[data-role=levels-start]", "Enter")?;
     lab.wait_for_text("[data-role=levels] td", "lost update")?;
@@ -64,6 +69,7 @@ fn check_narrow_layout(ctx: &mut TestContext<'_>) -> Result<(), String> {
         accessibility::audit(lab.0)?;
     }
     let lab = lab::LabPage(ctx);
+    // The contended scenario is still open. Stepping its row count control edits the scenario.
     lab.focus_and_press("[data-role=rows]", "ArrowRight")?;
     lab.wait_for_scenario_text("2 rows")
 }

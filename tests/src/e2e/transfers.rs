@@ -1,4 +1,8 @@
-//! The commit and sharding labs: coordinator crashes, migrations and alerts.
+//! Browser tests of the commit and sharding labs: coordinator crashes, migrations and alerts.
+//!
+//! `lab::open` returns the opened page, whose field `.0` is the `TestContext`. A button acts by
+//! adding a statement to the scenario text. Names such as `n1`, `g1` and `s0` denote nodes, Raft
+//! groups and shards.
 
 use super::{TestContext, accessibility, ensure, lab};
 
@@ -12,10 +16,16 @@ end      3s
 expect   bank-total
 ";
 
+/// Focuses the timeline and seeks to the end of the run.
+fn seek_to_end(page: &lab::LabPage<'_, '_>) -> Result<(), String> {
+    page.0.window.click_center(".lanes")?;
+    page.0.window.key("End")?;
+    Ok(())
+}
+
 pub(super) fn shows_in_doubt_participants(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, BANK)?;
-    lab.0.window.click_center(".lanes")?;
-    lab.0.window.key("End")?;
+    seek_to_end(&lab)?;
     lab.wait_for("the accounts in doubt", |lab| {
         Ok(lab.0.window.find_all("[data-sheet='transfers'] .tile.doubt")?.len() == 2)
     })?;
@@ -31,8 +41,7 @@ pub(super) fn moves_shards_and_drains_machines(ctx: &mut TestContext<'_>) -> Res
     let text = "network latency 1ms, bandwidth 1MB/s\nshards 6 machines, 2 groups, 2 shards, moves catch-up, balance group-per-shard\n\
                 load 400 keys, values 2kB\nat 1s move s0 to g2\nend 1200ms\n";
     let lab = lab::open(ctx, text)?;
-    lab.0.window.click_center(".lanes")?;
-    lab.0.window.key("End")?;
+    seek_to_end(&lab)?;
     lab.wait_for_text("[data-role=shard]", "copying")?;
     lab.focus_and_press("[aria-label='Pause migration of s0']", "Enter")?;
     lab.wait_for_scenario_text("pause-move s0")?;
@@ -40,8 +49,7 @@ pub(super) fn moves_shards_and_drains_machines(ctx: &mut TestContext<'_>) -> Res
     lab.wait_for_scenario_text("drain n3")?;
     let lab =
         lab::open(lab.0, "shards 3 machines, 2 groups, 4 shards\nat 1s move s0 to g2\nend 2s\n")?;
-    lab.0.window.click_center(".lanes")?;
-    lab.0.window.key("End")?;
+    seek_to_end(&lab)?;
     lab.focus_and_press("[aria-label='Revert migration of s0']", "Enter")?;
     lab.wait_for_scenario_text("move s0 to g1")?;
     lab.pause()?;
@@ -52,8 +60,7 @@ pub(super) fn moves_shards_and_drains_machines(ctx: &mut TestContext<'_>) -> Res
         lab.0,
         "shards a: 3 machines, 2 groups, 6 shards\nshards b: 3 machines\nend 4s\n",
     )?;
-    lab.0.window.click_center(".lanes")?;
-    lab.0.window.key("End")?;
+    seek_to_end(&lab)?;
     lab.wait_for_text("[data-role=shard-group]", "s0")?;
     for (button, statement) in [
         ("[data-role=add-machine]", "join a.n7"),
@@ -64,8 +71,8 @@ pub(super) fn moves_shards_and_drains_machines(ctx: &mut TestContext<'_>) -> Res
         lab.focus_and_press(button, "Enter")?;
         lab.wait_for_scenario_text(statement)?;
     }
-    lab.0.window.click_center(".lanes")?;
-    lab.0.window.key("End")?;
+    seek_to_end(&lab)?;
+    // Any shard will do: all shard names start with "s".
     lab.wait_for_text("[data-group=g3] [data-role=shard]", "s")?;
     lab.wait_for_text("[data-role=throttle]", "Remove migration limit")
 }
@@ -73,8 +80,7 @@ pub(super) fn moves_shards_and_drains_machines(ctx: &mut TestContext<'_>) -> Res
 /// Crashes a participant just after it receives the prepare request, so later messages are lost.
 pub(super) fn crashes_node_at_message(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, &BANK.replace("when n2 prepared crash coordinator\n", ""))?;
-    lab.0.window.click_center(".lanes")?;
-    lab.0.window.key("End")?;
+    seek_to_end(&lab)?;
     lab.0.window.click("[data-role=show-messages]")?;
     let prepare_message =
         "[...document.querySelectorAll('.passage')].find(it => /prepare /.test(it.textContent))";
@@ -94,6 +100,7 @@ pub(super) fn crashes_node_at_message(ctx: &mut TestContext<'_>) -> Result<(), S
     lab.0.window.key("ArrowUp")?;
     lab.wait_for("the prepare request", |lab| Ok(lab.0.window.run(&is_selected, &[])? == true))?;
     lab.0.window.click("[data-role=kill-after]")?;
+    // The prepare request arrives at 104 ms, after two 2 ms hops; the crash follows 1 µs later.
     lab.wait_for_scenario_text("at 104.001ms crash n")?;
     lab.wait_for("a lost message", |lab| Ok(!lab.0.window.find_all(".passage.lost")?.is_empty()))
 }
@@ -104,8 +111,7 @@ pub(super) fn shows_scatter_alert_and_heat_map(ctx: &mut TestContext<'_>) -> Res
         ctx,
         "shards 3 machines, 2 groups, 4 shards\nload 80 keys\ntraffic c: 20/s, 100% scan\nend 3s\n",
     )?;
-    lab.0.window.click_center(".lanes")?;
-    lab.0.window.key("End")?;
+    seek_to_end(&lab)?;
     lab.wait_for_text("[data-role=alerts]", "alert: scatter ratio 100 %, above 5 %")?;
     lab.wait_for_text(".gauges .fault", "scatter ratio")?;
     // Selecting heat map cells lists their operations, and Enter zooms in.

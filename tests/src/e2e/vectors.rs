@@ -1,4 +1,6 @@
 //! The wasm build must reproduce the test vectors and the known verdicts on histories.
+//!
+//! The `oracle` crate exposes both checks, and runs here inside each browser.
 
 use std::path::PathBuf;
 

@@ -1,4 +1,5 @@
-//! `cargo xtask previews`: records gallery previews and the hero's still from real runs in Chromium.
+//! `cargo xtask previews`: records gallery previews from real runs in Chromium. It also records a
+//! *still* (a static HTML picture) of the *hero*, the simulation at the top of the landing page.
 //!
 //! `static/previews` has one JSON Lines file per lab, with one record per scenario. A record is
 //! stale if its scenario's text or trace hash has changed. The expected hashes come from the

@@ -1,4 +1,5 @@
-//! Native trace hashes of the gallery, computed once per process.
+//! Trace hashes of the gallery's example scenarios, from native (not wasm) runs. A trace hash
+//! digests all events of a run. The hashes are computed once per process.
 
 use std::sync::LazyLock;
 

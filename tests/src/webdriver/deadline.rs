@@ -20,7 +20,8 @@ impl ProgressDeadline {
         Self { started: now, last_poll: now, last_change: now, state: None }
     }
 
-    /// Returns the reason if the deadline has expired.
+    /// Returns the reason if the deadline has expired. `fingerprint` summarizes the page's current
+    /// state, or returns `None` if the page does not respond.
     pub(super) fn check_expired(
         &mut self,
         now: Instant,

@@ -89,6 +89,7 @@ pub struct Window {
     _driver: engine::Driver,
 }
 
+/// A WebDriver element ID.
 #[derive(Debug, Clone)]
 pub struct Element(String);
 
@@ -272,7 +273,8 @@ impl Window {
         self.post("/actions", &json!({ "actions": fingers })).map(drop)
     }
 
-    /// Polls until there is a result or the `ProgressDeadline` expires.
+    /// Polls until there is a result. The timeout is extended, up to a limit, while the page keeps
+    /// changing.
     pub fn wait<T>(
         &self,
         description: &str,

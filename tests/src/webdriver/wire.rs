@@ -6,6 +6,7 @@ use serde_json::Value;
 use ureq::Agent;
 
 const STARTUP_TIMEOUT: Duration = Duration::from_secs(120);
+const MAX_RESPONSE_BYTES: u64 = 64 << 20;
 
 /// An HTTP client that ignores proxy settings.
 pub(super) fn agent(timeout: Duration) -> Agent {
@@ -41,7 +42,7 @@ pub(super) fn call(
         _ => agent.post(address).send_json(body),
     };
     let mut response = response.map_err(|error| format!("{method} {address}: {error}"))?;
-    let mut limited = response.body_mut().with_config().limit(64 << 20).reader();
+    let mut limited = response.body_mut().with_config().limit(MAX_RESPONSE_BYTES).reader();
     let value: Value = serde_json::from_reader(&mut limited)
         .map_err(|error| format!("{method} {address}: {error}"))?;
     if response.status().is_success() {

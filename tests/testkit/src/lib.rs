@@ -16,6 +16,7 @@ const EVENT_BATCH: u32 = 100_000;
 /// Opens a scenario, which may have warnings but no errors.
 #[track_caller]
 pub fn open(labs: Registry, scenario: &str) -> Session {
+    // Show the scenario when `SHARDLAB_TEST_SEED` replays a single seed.
     if scale::is_replay() {
         println!("{scenario}");
     }
@@ -25,7 +26,7 @@ pub fn open(labs: Registry, scenario: &str) -> Session {
     session
 }
 
-/// Runs a scenario with checkpoints for seeking. The cursor stays at the start.
+/// Runs a scenario with checkpoints for seeking. The playback position stays at the start.
 #[track_caller]
 pub fn run(labs: Registry, scenario: &str) -> Session {
     let mut session = open(labs, scenario);
@@ -41,7 +42,7 @@ pub fn run_headless(labs: Registry, scenario: &str) -> Session {
     session
 }
 
-/// Runs a scenario and moves the cursor to its end, so that views show the final state.
+/// Runs a scenario and moves the playback position to its end, so that views show the final state.
 #[track_caller]
 pub fn run_to_end(labs: Registry, scenario: &str) -> Session {
     let mut session = run(labs, scenario);

@@ -1,4 +1,5 @@
-//! Builds the ring from a scenario. The first node starts with the token.
+//! Builds the toy lab's token ring from a scenario. Each node holds the token for `hold_time` and
+//! then passes it to its successor. The first node starts with the token.
 
 use super::machine::Config;
 use super::{Process, Request, Spec, bugs, keywords};
@@ -53,6 +54,7 @@ impl Setup for Spec {
     type Built = ToyCluster;
     type Process = Process;
     type Mode = NoMode;
+    /// The lab's only command takes a hold time.
     type Command = Duration;
 
     fn build(&self, builder: &mut Builder<'_, Process>) -> ToyCluster {

@@ -38,7 +38,7 @@ pub fn event(event: &TokenEvent, nodes: &NodeTable) -> EventDescription {
     EventDescription::new(TimelineLane::Protocol, kind, text)
 }
 
-/// The `when` keyword that an event triggers, and the node concerned.
+/// The keyword by which a scenario's `when` statement waits for this event, and the node concerned.
 #[must_use]
 pub fn trigger(event: &TokenEvent, node: NodeId) -> Option<(&'static str, NodeId)> {
     match event {

@@ -1,4 +1,4 @@
-//! Node state for the UI.
+//! Node state of the toy token-passing lab, for the UI.
 
 use super::Process;
 use super::machine::{Config, TokenState};

@@ -1,11 +1,13 @@
 //! A minimal example lab: a token ring.
 //!
+//! A lab is a simulated protocol that plugs into the runtime by implementing `Lab`.
+//!
 //! The holder waits, durably releases the token and sends it to its successor. Passes carry
 //! sequence numbers, so a duplicated message cannot create a second token. A lost token is not
 //! regenerated, and a node with a wiped disk may accept an old message.
 //!
-//! **Invariants:** a machine sees only its inputs, and the token is sent only after its release is
-//! durable.
+//! **Invariants:** a node's state machine depends only on its inputs, and the token is sent only
+//! after its release is durable.
 #![no_std]
 
 extern crate alloc;

@@ -124,6 +124,7 @@ impl Machine for Process {
     }
 }
 
+/// Required of every lab for counting messages per client read. A token ring has no reads.
 impl ReadAttribution<TokenEvent> for Process {
     fn message_role(message: &Message) -> MessageRole {
         match message {

@@ -1,4 +1,6 @@
 //! Messages, requests, timers and trace events of the token ring.
+//!
+//! `tagged!` implements `Hash` with fixed variant numbers, which keeps trace hashes stable.
 
 use shardlab_base::hash::tagged;
 use shardlab_base::{Duration, MessageClass, NodeId};

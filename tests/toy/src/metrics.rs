@@ -31,6 +31,7 @@ impl MetricsCollector for TokenMetrics {
         }
     }
 
+    /// The sequence number of the trace event that explains the value of the metric `name`.
     fn evidence(&self, name: &str, _: &CommonMetrics) -> Option<u32> {
         self.last_pass_seq.filter(|_| name == "passes")
     }

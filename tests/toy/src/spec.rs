@@ -1,10 +1,12 @@
 //! Options of a `toy` statement: `3 nodes, every 100ms`.
+//!
+//! The toy lab's nodes pass a token in a circle. Each holds it for the time given by `every`.
 
 use shardlab_base::Duration;
 use shardlab_base::text::reader::{ParseResult, Reader};
 use shardlab_runtime::lab::MAX_NODES;
 
-/// Keeps passes from flooding the trace.
+/// Keeps token passes from flooding the trace.
 const MIN_HOLD_TIME: Duration = Duration::millis(1);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,4 +1,7 @@
 //! A lab defined outside the engine works everywhere once it is in the registry.
+//!
+//! A lab is a plug-in that simulates one kind of system. The toy lab's nodes pass a token in a
+//! circle, and its `one-token` invariant says that at most one node holds the token.
 
 use shardlab::lab::Registry;
 use shardlab::labs::{ids, quorum, raft, ring};
@@ -68,6 +71,7 @@ fn printing_round_trips() {
 
 #[test]
 fn invalid_statements_are_reported() {
+    // Each scenario is paired with a fragment of its diagnostic.
     for (text, expected) in [
         ("toy 0 nodes", "2 to"),
         ("toy 3 apples", "nodes"),
@@ -107,6 +111,7 @@ fn invariant_holds_only_when_exercised() {
     let verdict = &run(THREE_NODES).verdicts()[0];
     assert_eq!((verdict.holds, verdict.basis), (Some(true), VerdictBasis::Measured));
     assert_eq!(verdict.measured, "peak token holders: 1");
+    // This run ends before the first pass.
     let verdict = &run(&THREE_NODES.replace("1s", "50ms")).verdicts()[0];
     assert_eq!(verdict.holds, Some(false));
     assert!(verdict.reason.contains("the token was never passed"));
@@ -118,6 +123,7 @@ fn planted_bug_is_caught() {
     let verdict = &session.verdicts()[0];
     assert_eq!((verdict.holds, verdict.basis), (Some(false), VerdictBasis::Measured));
     assert_ne!(verdict.measured, "peak token holders: 1");
+    // `evidence` holds the trace positions of the events that show the violation.
     assert_eq!(session.events(verdict.evidence[0], 1)[0].kind, "acquired");
 }
 

@@ -33,6 +33,7 @@ pub struct Metric {
 #[derive(Clone, Debug, Serialize)]
 pub struct Diagnostic {
     line: u32,
+    /// `start..end` is the span in the scenario text.
     start: u32,
     end: u32,
     message: String,
@@ -49,6 +50,7 @@ pub struct Parsed {
     #[serde(rename = "printed")]
     canonical_text: String,
     diagnostics: Vec<Diagnostic>,
+    /// The scenario, encoded for a share link.
     link: String,
 }
 
@@ -56,10 +58,13 @@ pub struct Parsed {
 #[derive(Clone, Debug, Serialize)]
 pub struct Report {
     title: String,
+    /// Whether every expectation held.
     ok: bool,
+    /// The reason why the run stopped early.
     truncated: Option<String>,
     end_us: u64,
     events: u32,
+    /// Hexadecimal hash of the run's event trace.
     hash: String,
     verdicts: Vec<Verdict>,
     metrics: Vec<Metric>,

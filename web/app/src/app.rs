@@ -1,7 +1,10 @@
 //! The root component and its router.
 //!
-//! Routes live in the URL fragment, so the page works from any folder of a static host and scenarios never reach a
-//! server. `leptos_router` matches only paths, which is why it is not used.
+//! Routes live in the URL fragment, so the page works from any folder of a static host and
+//! scenarios never reach a server. `leptos_router` matches only paths, which is why it is not used.
+//!
+//! A *link* is the part of the fragment that encodes a scenario or names one in the gallery. The
+//! `Player` runs a scenario and holds its playback state.
 
 use std::time::Duration;
 
@@ -62,6 +65,7 @@ pub fn App(
     loading: ViewFn,
 ) -> impl IntoView {
     provide_context(start_page_labs);
+    // Setting this flag makes the next operation history view start with its import form open.
     provide_context(OpenHistoryImport(RwSignal::new(false)));
     // Changes only when the user navigates: history calls do not fire `hashchange`.
     let (url_state, set_url_state) = signal(url::current());
@@ -131,6 +135,7 @@ fn OpenScenario(url_state: ReadSignal<UrlState>, on_other_scenario: Callback<()>
         player.text.track();
         document().set_title(&format!("{} · Shardlab", player.read(Session::title)));
     });
+    // The link last read from or written to the URL.
 
     let synced_link = StoredValue::new(initial.encoded_scenario);
     let navigate = move |url_state: &UrlState| {
@@ -148,7 +153,8 @@ fn OpenScenario(url_state: ReadSignal<UrlState>, on_other_scenario: Callback<()>
             on_other_scenario.run(());
         }
     };
-    Effect::watch(move || url_state.get(), move |url_state, _, _| navigate(url_state), false);
+    let run_immediately = false;
+    Effect::watch(move || url_state.get(), move |state, _, _| navigate(state), run_immediately);
     use_interval_fn(move || write_url(&lab::url_state_of(player, embed), synced_link), URL_SYNC_MS);
 
     view! {
@@ -158,7 +164,7 @@ fn OpenScenario(url_state: ReadSignal<UrlState>, on_other_scenario: Callback<()>
     }
 }
 
-/// Applies a history entry of the open scenario: its text, time and selection.
+/// Applies a browser history entry of the open scenario: its text, time, selection and main view.
 fn restore(player: Player, text: &str, url_state: &UrlState) {
     if player.text.get_untracked() != text {
         player.edit(text);
@@ -174,7 +180,8 @@ fn restore(player: Player, text: &str, url_state: &UrlState) {
 /// Writes the player's state to the URL. Only an edit of the text adds a history entry.
 fn write_url(state: &UrlState, synced_link: StoredValue<String>) {
     let current = url::current();
-    // An unexpected link may be a navigation whose `hashchange` event is still pending. Skip one update.
+    // An unexpected link may be a navigation whose `hashchange` event is still pending. Skip one
+    // update.
     if current.encoded_scenario != state.encoded_scenario
         && current.encoded_scenario != *synced_link.read_value()
     {

@@ -154,6 +154,7 @@ mod tests {
         let rows = compare(&BASELINE, &after);
         let formatted: Vec<(&str, Option<bool>)> =
             rows.iter().map(|row| (&*row.change, row.worse)).collect();
+        // One (change, is worse) pair per metric, in the order of `METRICS`.
         assert_eq!(
             formatted,
             [

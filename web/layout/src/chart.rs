@@ -1,4 +1,6 @@
 //! Chart geometry: axes, line paths, label placement and heat maps.
+//!
+//! Factors close to one, such as `1.000_001`, absorb floating-point rounding in comparisons.
 
 use std::fmt::Write as _;
 
@@ -109,7 +111,7 @@ fn round_up(value: f64) -> f64 {
     next.unwrap_or(power * 10.0)
 }
 
-/// Unlike the timeline's step, this may be below one.
+/// A round step of at least `min`. Unlike `round_step` alone, it may be below one.
 fn tick_step(min: f64) -> f64 {
     if min >= 1.0 { round_step(min) } else { round_up(min.max(1e-9)) }
 }
@@ -138,7 +140,7 @@ impl AxisSpec {
         }
     }
 
-    /// Rounds to six decimals.
+    /// Converts fractions to percent if that is the unit, and rounds to six decimals.
     fn csv_cell(self, value: f64) -> String {
         let factor = if self.unit == "%" { 1e8 } else { 1e6 };
         ((value * factor).round() / 1e6).to_string()
@@ -158,8 +160,8 @@ impl PlotSeries {
     /// The value of the last point at or before `x`, or else of the first point.
     #[must_use]
     pub fn value_at(&self, x: f64) -> Option<f64> {
-        let after = self.points.partition_point(|point| point.0 <= x);
-        self.points.get(after.max(1) - 1).and_then(|point| point.1)
+        let after = self.points.partition_point(|(point_x, _)| *point_x <= x);
+        self.points.get(after.max(1) - 1).and_then(|(_, y)| *y)
     }
 }
 
@@ -187,11 +189,9 @@ pub struct ExpectedBand {
 impl Plot {
     #[must_use]
     pub fn legend(&self) -> String {
-        let format = |ExpectedBand { series, low, high }: &ExpectedBand| {
-            let (prefix, format) =
-                (series.as_ref().map(|series| format!("{series} ")), |it: &f64| {
-                    self.y_axis.format_value(*it)
-                });
+        let format_band = |ExpectedBand { series, low, high }: &ExpectedBand| {
+            let prefix = series.as_ref().map(|series| format!("{series} "));
+            let format = |value: &f64| self.y_axis.format_value(*value);
             prefix.unwrap_or_default()
                 + &match (*low > 0.0, high.is_finite()) {
                     (true, true) => format!("{} to {}", format(low), format(high)),
@@ -205,7 +205,7 @@ impl Plot {
         } else {
             format!("{description}, faults shaded")
         };
-        match self.bands.iter().map(format).collect::<Vec<_>>().join(", ") {
+        match self.bands.iter().map(format_band).collect::<Vec<_>>().join(", ") {
             bands if bands.is_empty() => description,
             bands => format!("{description}; expected over the whole run: {bands}"),
         }
@@ -214,11 +214,11 @@ impl Plot {
     #[must_use]
     pub fn axes(&self, left: f64, right: f64, top: f64, bottom: f64) -> (Axis, Axis) {
         let points = || self.lines.iter().flat_map(|line| &line.points);
-        let mut x_axis = Axis::fit(points().map(|point| point.0), self.x_axis.log, left, right);
+        let mut x_axis = Axis::fit(points().map(|(x, _)| *x), self.x_axis.log, left, right);
         // End the x axis at the last point instead of rounding up.
-        x_axis.high = points().map(|point| point.0).fold(0.0, f64::max).max(x_axis.low * 2.0);
+        x_axis.high = points().map(|(x, _)| *x).fold(0.0, f64::max).max(x_axis.low * 2.0);
         x_axis.high = x_axis.high.max(f64::MIN_POSITIVE);
-        let y_axis = Axis::fit(points().filter_map(|point| point.1), self.y_axis.log, bottom, top);
+        let y_axis = Axis::fit(points().filter_map(|(_, y)| *y), self.y_axis.log, bottom, top);
         (x_axis, y_axis)
     }
 
@@ -331,6 +331,7 @@ pub fn line_path(points: &[(f64, Option<f64>)], x_axis: Axis, y_axis: Axis) -> S
             format_px(y_axis.to_pixel(y))
         );
         if command == 'M' {
+            // A zero-length segment draws the dot.
             path.push_str("h0");
         }
         command = 'L';
@@ -366,12 +367,13 @@ pub fn place_scatter_labels(
     (min_x, max_x): (f64, f64),
 ) -> Vec<Option<(f64, f64)>> {
     const LABEL_HEIGHT: f64 = 13.0;
+    const POINT_SIZE: f64 = 8.0;
     // Left edge, vertical center and width of each point and each label placed so far.
     let mut occupied: Vec<(f64, f64, f64)> =
-        points.iter().map(|(x, y)| (x - 4.0, *y, 8.0)).collect();
+        points.iter().map(|(x, y)| (x - POINT_SIZE / 2.0, *y, POINT_SIZE)).collect();
     let position = |((x, y), label_width): (&(f64, f64), &f64)| {
-        let offsets = [0.0, -7.0, 7.0, -14.0, 14.0, -28.0, 28.0, -42.0, 42.0];
-        let sides = offsets.into_iter().flat_map(|dy| [(8.0, dy), (-8.0 - label_width, dy)]);
+        let vertical_offsets = [0.0, -7.0, 7.0, -14.0, 14.0, -28.0, 28.0, -42.0, 42.0];
+        let sides = vertical_offsets.into_iter().flat_map(|dy| [(8.0, dy), (-8.0 - label_width, dy)]);
         let free = sides.map(|(dx, dy)| (x + dx, y + dy)).find(|(left, middle)| {
             let is_clear = |(other_left, other_middle, width): &(f64, f64, f64)| {
                 (middle - other_middle).abs() >= LABEL_HEIGHT - 2.0

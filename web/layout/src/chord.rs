@@ -81,12 +81,14 @@ pub fn progress(sent_at: u64, arrives_at: u64, now: u64) -> f64 {
     (now - sent_at) as f64 / (arrives_at - sent_at) as f64
 }
 
+/// The radius in pixels of a message's dot, which grows with the logarithm of its size.
 #[must_use]
 pub fn message_radius(bytes: u64) -> f64 {
     let size = f64::log10(bytes.max(1) as f64);
     (1.6 + size * 0.72).clamp(2.2, 6.6)
 }
 
+/// The stroke width in pixels: from 1.5 for an idle stream to 10 at `max_rate`.
 #[must_use]
 pub fn stream_width(rate: f64, max_rate: f64) -> f64 {
     if max_rate <= 0.0 {

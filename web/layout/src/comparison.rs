@@ -33,7 +33,7 @@ pub struct ComparedMetric {
 #[derive(Clone, Copy, Debug)]
 pub struct Measurement<'m> {
     pub name: &'m str,
-    /// Cluster index.
+    /// Index of the cluster in the scenario.
     pub column: usize,
     pub formatted: &'m str,
     /// In millionths of the base unit.
@@ -41,8 +41,8 @@ pub struct Measurement<'m> {
     pub description: &'static str,
 }
 
-/// Returns the primary metrics (`expected`, then those in `spec`) and the rest, with all-zero
-/// metrics last.
+/// Returns the primary metrics and the rest, with all-zero metrics last. Primary metrics are those
+/// that the scenario's `expect` statements name (`expected`), followed by those in `spec`.
 #[must_use]
 pub fn compare_clusters<'m>(
     metrics: impl Iterator<Item = Measurement<'m>>,
@@ -83,7 +83,7 @@ pub fn compare_clusters<'m>(
         position.filter(|_| spec.keeps_zeros || !all_zero(metric))
     };
     let (mut primary, mut rest) = (Vec::new(), Vec::new());
-    // One pass per priority; there are few metrics.
+    // One pass per primary metric, then one for other nonzero metrics and one for all-zero ones.
     for position in 0..primary_names.len() + 2 {
         let remaining = core::mem::take(&mut compared);
         for metric in remaining {
@@ -99,7 +99,8 @@ pub fn compare_clusters<'m>(
         }
     }
     for metric in &mut primary {
-        rank_cells(&mut metric.cells, metric.name == "throughput");
+        let higher_is_better = metric.name == "throughput";
+        rank_cells(&mut metric.cells, higher_is_better);
     }
     super::placement_comparison::rank_movement(&mut primary);
     // For unlisted metrics it is unknown whether higher or lower is better.
@@ -127,6 +128,7 @@ impl ComparedMetric {
     /// A standalone name. Unlike a column header, it says when the metric covers only reads.
     #[must_use]
     pub fn title(&self) -> String {
+        // `read-p` matches the read latency percentiles, such as `read-p99`.
         match self.header.is_empty()
             || self.name.starts_with("read-p")
             || self.name.ends_with("-per-read")
@@ -168,11 +170,11 @@ pub(super) fn rank_cells(cells: &mut [MetricCell], higher_is_better: bool) {
 pub fn retain_robust_ranks(cells: &mut [MetricCell], ranges: &[Option<(f64, f64)>]) {
     let original: Vec<_> = cells.iter().map(|cell| (cell.rank, cell.value)).collect();
     for (cell, range) in cells.iter_mut().zip(ranges) {
-        let is_robust = range.is_some_and(|range| {
+        let is_robust = range.is_some_and(|(min, max)| {
             let others = original.iter().zip(ranges).filter(|((rank, _), _)| *rank != cell.rank);
             others.filter_map(|((_, value), span)| Some((*value, (*span)?))).all(
-                |(value, other)| {
-                    if cell.value < value { range.1 < other.0 } else { other.1 < range.0 }
+                |(value, (other_min, other_max))| {
+                    if cell.value < value { max < other_min } else { other_max < min }
                 },
             )
         });
@@ -195,8 +197,9 @@ mod tests {
 
     #[test]
     fn rank_requires_disjoint_seed_ranges() {
+        // Metric 0 is `throughput` and metric 1 is `read-p50`. Ranges are (min, max) per cluster.
         let ranks = |metric_index: usize, ranges: [Option<(f64, f64)>; 3]| {
-            let mut cells = comparison(true).0.swap_remove(metric_index).cells;
+            let mut cells = comparison(&READ_COMPARISON).0.swap_remove(metric_index).cells;
             retain_robust_ranks(&mut cells, &ranges);
             cells.iter().map(|cell| cell.rank).collect::<Vec<_>>()
         };
@@ -242,25 +245,25 @@ mod tests {
         METRICS.into_iter().map(to_measurement)
     }
 
-    fn comparison(reads: bool) -> (Vec<ComparedMetric>, Vec<ComparedMetric>) {
+    fn comparison(spec: &ComparisonSpec) -> (Vec<ComparedMetric>, Vec<ComparedMetric>) {
         compare_clusters(
             measurements(),
             3,
-            if reads { &READ_COMPARISON } else { &REQUEST_COMPARISON },
+            spec,
             &[],
         )
     }
 
     #[test]
     fn primary_metrics_come_first() {
-        let (primary, rest) = comparison(true);
+        let (primary, rest) = comparison(&READ_COMPARISON);
         let names = |compared: &[ComparedMetric]| -> Vec<String> {
             compared.iter().map(|metric| metric.name.clone()).collect()
         };
         assert_eq!(names(&primary), ["throughput", "read-p50", "stale-reads"]);
         assert_eq!(names(&rest), ["keys", "failed"]);
         assert_eq!(rest[0].cells[1].formatted, "–");
-        assert_eq!(names(&comparison(false).0), ["throughput"]);
+        assert_eq!(names(&comparison(&REQUEST_COMPARISON).0), ["throughput"]);
         let expected = ["keys".to_owned(), "stale-reads".to_owned()];
         let (primary, _) = compare_clusters(measurements(), 3, &REQUEST_COMPARISON, &expected);
         assert_eq!(names(&primary), ["keys", "throughput"]);
@@ -269,7 +272,7 @@ mod tests {
     #[test]
     fn ranks_extremes_unless_all_equal() {
         use Rank::{Best, Worst};
-        let (primary, _) = comparison(true);
+        let (primary, _) = comparison(&READ_COMPARISON);
         let ranks = |index: usize| -> Vec<Option<Rank>> {
             primary[index].cells.iter().map(|cell| cell.rank).collect()
         };

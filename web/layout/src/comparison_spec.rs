@@ -9,10 +9,11 @@ pub struct ComparisonSpec {
     pub primary: &'static [(&'static str, &'static str)],
     /// Keeps primary metrics that are zero for every cluster.
     pub keeps_zeros: bool,
+    /// Whether a lab's spec is used even if the scenario generates no client load.
     pub applies_without_workload: bool,
     /// Plotted in a parameter sweep.
     pub curves: [CurveSpec; 3],
-    /// Overrides the default latency summary.
+    /// Returns a sentence that replaces the default one about latency, or `None` to keep that.
     pub summarize: fn(&SummaryInput<'_>) -> Option<String>,
 }
 
@@ -39,10 +40,11 @@ pub struct SummaryInput<'a> {
     pub names: &'a [String],
     /// Names of the metrics in the scenario's expectations.
     pub expected: &'a [String],
-    /// A summary of the `expected` metrics already distinguishes the clusters.
+    /// A sentence about the `expected` metrics already says how the clusters differ.
     pub has_expectation_summary: bool,
     /// Another run is overlaid for comparison.
     pub has_overlay: bool,
+    /// The scenario expects an invariant to be violated.
     pub has_expected_violation: bool,
 }
 

@@ -1,4 +1,4 @@
-//! Preset fault combinations for the nemesis.
+//! Preset fault combinations for the nemesis, which injects random faults into a run.
 
 #[derive(Debug)]
 pub struct FaultMix {
@@ -7,7 +7,7 @@ pub struct FaultMix {
     pub faults: &'static str,
     pub description: &'static str,
     pub replicated_only: bool,
-    /// Appended for replicated stores; includes the leading space.
+    /// Appended if the cluster has a consensus group; includes the leading space.
     pub extra_faults: &'static str,
 }
 

@@ -1,5 +1,7 @@
 //! Layout of an operation history: one bar per operation, grouped by client, with linearization
 //! points.
+//!
+//! Each client has a row, made of as many *lanes* as its overlapping operations need.
 
 use serde::{Deserialize, Serialize};
 
@@ -15,7 +17,9 @@ pub struct OperationBar {
     pub from: u64,
     /// Completion time; `None` if the operation never returned.
     pub to: Option<u64>,
+    /// The trace event or input line of the call.
     pub call_id: u32,
+    /// The trace event or input line of the return.
     pub return_id: u32,
     /// Position in the linearization.
     pub order: Option<u32>,
@@ -40,10 +44,11 @@ pub struct HistoryReport {
     pub keys: u32,
     /// Selectable keys with their operation counts.
     pub busiest_keys: Vec<(String, u32)>,
-    /// The displayed key, or the set of keys connected by batches.
+    /// The displayed key. Keys that share an atomic batch are checked and displayed together.
     pub key: String,
     /// Number of keys in `key`.
     pub joined_keys: u32,
+    /// Number of operations on `key`.
     pub key_operations: u32,
     pub counterexample_len: u32,
     pub bars: Vec<OperationBar>,
@@ -89,6 +94,8 @@ const MIN_BAR_WIDTH: f64 = 22.0;
 const MIN_BAR_OFFSET: f64 = 4.0;
 const CHAR_WIDTH: f64 = 6.4;
 const BOLD_CHAR_WIDTH: f64 = 7.2;
+/// Characters of a bar's label that the next bar's right-aligned label must leave room for.
+const RESERVED_LABEL_CHARS: usize = 12;
 
 /// Reserves `top` pixels for the axis.
 #[must_use]
@@ -132,7 +139,8 @@ pub fn lay_out(bars: &[OperationBar], width: f64, top: f64) -> HistoryLayout {
             match free_lane {
                 Some(lane) => {
                     // Clip the previous bar and its label.
-                    let previous: &mut BarLayout = &mut positions[lane_ends[lane].1];
+                    let (_, previous_index) = lane_ends[lane];
+                    let previous: &mut BarLayout = &mut positions[previous_index];
                     x = x.max(previous.x + MIN_BAR_OFFSET);
                     end = end.max(x + MIN_BAR_OFFSET);
                     previous.width = previous.width.min(x - previous.x - 1.0);
@@ -149,7 +157,7 @@ pub fn lay_out(bars: &[OperationBar], width: f64, top: f64) -> HistoryLayout {
                 .zip(bars)
                 .filter(|(position, other)| other.client == *client && position.y == y)
                 .map(|(position, _)| {
-                    position.x + position.width + position.max_chars.min(12) as f64 * CHAR_WIDTH
+                    position.x + position.width + position.max_chars.min(RESERVED_LABEL_CHARS) as f64 * CHAR_WIDTH
                 })
                 .fold(0.0, f64::max);
             let chars_to_left = ((end - previous_end_x).max(0.0) / BOLD_CHAR_WIDTH) as usize;
@@ -157,7 +165,7 @@ pub fn lay_out(bars: &[OperationBar], width: f64, top: f64) -> HistoryLayout {
             let align_end = chars_to_right < needed && chars_to_left > chars_to_right;
             let max_chars = if align_end { chars_to_left } else { chars_to_right };
             positions[index] =
-                BarLayout { x, width: end - x, y, max_chars, align_end: align_end, point: None };
+                BarLayout { x, width: end - x, y, max_chars, align_end, point: None };
         }
         lanes += lane_ends.len();
     }
@@ -274,7 +282,9 @@ mod tests {
         for (position, point) in layout.positions.iter().zip(&points) {
             assert!(position.x < *point && *point < position.x + position.width);
         }
-        assert!(points[1] <= points[0] + 9.1 && points[0] <= points[2] + 9.1);
+        // Keeping a point inside its bar may shift it by up to its radius.
+        let tolerance = POINT_RADIUS + 0.1;
+        assert!(points[1] <= points[0] + tolerance && points[0] <= points[2] + tolerance);
     }
 
     #[test]

@@ -71,13 +71,14 @@ mod tests {
         let ring = placement("ring", &[10, 60, 20], None);
         let bounded = placement("bounded", &[33, 24, 33], Some(33));
         let plot = plot(&[ring, bounded]).expect("three loaded nodes should produce a plot");
-        let values = |line: &PlotSeries| line.points.iter().map(|it| it.1.unwrap_or(0.0)).collect();
-        let lines: Vec<(&str, Vec<f64>)> =
-            plot.lines.iter().map(|line| (line.name.as_str(), values(line))).collect();
-        assert_eq!(lines[0].1, [2.0, 20.0 / 30.0, 10.0 / 30.0]);
-        assert_eq!((lines[1].0, lines[2].0), ("bounded", "bounded max"));
+        let loads = |line: &PlotSeries| -> Vec<f64> {
+            line.points.iter().map(|(_, load)| load.unwrap_or(0.0)).collect()
+        };
+        let [ring, bounded, bound] = &plot.lines[..] else { panic!("expected three lines") };
+        assert_eq!(loads(ring), [2.0, 20.0 / 30.0, 10.0 / 30.0]);
+        assert_eq!((bounded.name.as_str(), bound.name.as_str()), ("bounded", "bounded max"));
         assert!(
-            (lines[2].1[0] - lines[1].1[0]).abs() < 1e-9,
+            (loads(bound)[0] - loads(bounded)[0]).abs() < 1e-9,
             "the most loaded node should be at the bound"
         );
     }

@@ -1,4 +1,4 @@
-//! Transfer counts by source (row) and destination (column).
+//! A matrix of how much moved from each source node (row) to each destination node (column).
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TransferMatrix {
@@ -14,7 +14,7 @@ impl TransferMatrix {
     /// like the node names in `order`.
     #[must_use]
     pub fn from_pairs(pairs: &[(String, String, u32)], order: &[&str], limit: usize) -> Self {
-        let pairs = || pairs.iter().filter(|pair| pair.2 > 0);
+        let pairs = || pairs.iter().filter(|(_, _, count)| *count > 0);
         let names = |pick: fn(&(String, String, u32)) -> &String| {
             let known = order.iter().filter(|name| pairs().any(|pair| pick(pair) == *name));
             let mut names: Vec<String> = known.take(limit).map(|name| (*name).to_owned()).collect();
@@ -26,7 +26,7 @@ impl TransferMatrix {
             }
             names
         };
-        let (sources, destinations) = (names(|pair| &pair.0), names(|pair| &pair.1));
+        let (sources, destinations) = (names(|(from, _, _)| from), names(|(_, to, _)| to));
         let mut rows = vec![vec![0; destinations.len()]; sources.len()];
         let mut omitted = 0;
         for (from, to, count) in pairs() {

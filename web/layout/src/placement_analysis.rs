@@ -1,10 +1,13 @@
 //! Geometry for placement analysis: ring zoom, partition grids and bar charts.
+//!
+//! Placement analysis computes which node owns each key, without simulating the nodes. Lengths are
+//! in pixels, and angles in radians clockwise from twelve o'clock.
 
 use std::fmt::Write as _;
 
 use super::point::{Point, Rect, format_px};
 
-/// Larger partition maps are sampled.
+/// Most cells in a partition grid. Larger partition maps are sampled.
 pub const MAX_CELLS: usize = 4_096;
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -55,7 +58,7 @@ pub fn columns(count: usize, frame: Rect) -> usize {
     columns
 }
 
-/// One path for all of `owner`'s cells, merging horizontal runs.
+/// One SVG path for all of `owner`'s cells, merging horizontal runs. `owners` is indexed by cell.
 #[must_use]
 pub fn cells_path(owners: &[usize], owner: usize, columns: usize, frame: Rect) -> String {
     let rows = owners.len().div_ceil(columns.max(1)).max(1);

@@ -1,4 +1,7 @@
 //! Compares placement strategies by load balance and data movement.
+//!
+//! `primary` holds the metrics of the main comparison table, with one cell per cluster. The metric
+//! `balance` is max/mean load, so lower is better.
 
 use super::chart::{AxisSpec, Plot, PlotSeries};
 use super::comparison::{ComparedMetric, MetricCell, Rank, find_cells, rank_cells};
@@ -21,6 +24,8 @@ pub const PLACEMENT_COMPARISON: ComparisonSpec = ComparisonSpec {
         CurveSpec { metric: "moved", title: "keys moved", unit: "%", scale: 1.0 },
     ],
     summarize: |input| {
+        // Omit the summary if a sentence about the scenario's expectations already compares the
+        // clusters, unless another run is overlaid.
         (!input.has_expectation_summary || input.has_overlay)
             .then(|| summarize_placements(input.primary, input.names))
     },
@@ -32,7 +37,7 @@ pub const VARIATION_CURVE: CurveSpec =
 /// In theory, load variation falls with the square root of this parameter.
 pub const VNODES_PARAMETER: &str = "vnodes";
 
-/// The standard term for a metric whose keyword differs from it.
+/// The standard term for `balance` and `load-cv` (the first two curves); `None` for other metrics.
 #[must_use]
 pub fn display_name(metric_name: &str) -> Option<&'static str> {
     PLACEMENT_COMPARISON.curves[..2]
@@ -59,7 +64,7 @@ pub(super) fn rank_movement(primary: &mut [ComparedMetric]) {
         MetricCell { rank: None, is_present, ..cell.clone() }
     };
     let mut ranked: Vec<MetricCell> = cells.iter().zip(&balance).map(exclude_imbalanced).collect();
-    rank_cells(&mut ranked, false);
+    rank_cells(&mut ranked, /* higher_is_better */ false);
     let values = || ranked.iter().filter(|it| it.is_present).map(|it| it.value);
     let min = values().min().unwrap_or(0);
     let is_near_min = |value: i64| value <= min + min / TIE_DIVISOR;
@@ -70,6 +75,7 @@ pub(super) fn rank_movement(primary: &mut [ComparedMetric]) {
     }
 }
 
+/// Names the best clusters by balance and by movement, omitting a metric if more than three tie.
 fn summarize_placements(primary: &[ComparedMetric], names: &[String]) -> String {
     let best = primary.iter().filter_map(|metric| {
         let best_cells =

@@ -1,4 +1,4 @@
-//! Layout of a replica group: nodes on an ellipse, clients to the left, logs below.
+//! Layout of a replica group: nodes on an ellipse (the "ring"), clients to the left, logs below.
 
 use std::f64::consts::TAU;
 
@@ -159,12 +159,14 @@ pub fn arc_path(radius: f64, fraction: f64) -> String {
 pub fn membership_path(center: Point, radii: (f64, f64), members: &[bool]) -> String {
     let step = TAU / members.len().max(1) as f64;
     let mut path = String::new();
-    let radii = (radii.0.max(6.0), radii.1.max(6.0));
+    let (radius_x, radius_y) = radii;
+    let (radius_x, radius_y) = (radius_x.max(6.0), radius_y.max(6.0));
+    let radii = (radius_x, radius_y);
     for (index, _) in members.iter().enumerate().filter(|(_, is_member)| **is_member) {
         let next_is_member = members[(index + 1) % members.len()];
         let middle = step * index as f64;
         let start = ellipse_point(center, radii, middle - step * 0.3);
-        // Extend to the start of the next member's arc.
+        // An arc spans 0.3 steps to each side of its node, so 0.7 reaches the next member's arc.
         let offset = if next_is_member && members.len() > 1 { 0.7 } else { 0.3 };
         let end = ellipse_point(center, radii, middle + step * offset);
         let large_arc = u8::from(step * (0.3 + offset) > TAU / 2.0);
@@ -172,8 +174,8 @@ pub fn membership_path(center: Point, radii: (f64, f64), members: &[bool]) -> St
             "M{} {}A{} {} 0 {large_arc} 1 {} {}",
             format_px(start.x),
             format_px(start.y),
-            format_px(radii.0),
-            format_px(radii.1),
+            format_px(radius_x),
+            format_px(radius_y),
             format_px(end.x),
             format_px(end.y)
         ));
@@ -219,10 +221,8 @@ mod tests {
         let (left, right) = split_frame(Rect { height: 300.0, ..FRAME }, 5);
         assert_eq!((left.height, right.x), (300.0, left.x + left.width));
         let short_frame = Rect { width: 180.0, height: 150.0, ..FRAME };
-        assert_eq!(
-            (split_frame(short_frame, 3).0, split_frame(short_frame, 3).1.height),
-            (short_frame, 0.0)
-        );
+        let (ring, logs) = split_frame(short_frame, 3);
+        assert_eq!((ring, logs.height), (short_frame, 0.0));
         let geometry = fit(above, 46.0, 5, true, true);
         for node in &geometry.nodes {
             assert!(node.center.y - geometry.node_radius > above.y + 46.0, "{node:?}");
@@ -243,8 +243,8 @@ mod tests {
     fn three_nodes_do_not_touch_on_a_phone() {
         let small = Rect { x: 0.0, y: 0.0, width: 128.0, height: 112.0 };
         let geometry = fit(small, 40.0, 3, true, true);
-        for pair in [(0, 1), (1, 2), (2, 0)] {
-            let gap = geometry.nodes[pair.0].center.distance(geometry.nodes[pair.1].center);
+        for (one, other) in [(0, 1), (1, 2), (2, 0)] {
+            let gap = geometry.nodes[one].center.distance(geometry.nodes[other].center);
             assert!(gap > geometry.node_radius * 2.6, "{gap} {}", geometry.node_radius);
         }
     }
@@ -252,6 +252,7 @@ mod tests {
     #[test]
     fn arc_path_is_empty_at_zero_and_clamped_above_one() {
         assert!(arc_path(10.0, 0.0).is_empty());
+        // The large-arc and sweep flags are both set.
         assert!(arc_path(10.0, 0.75).contains(" 1 1 "));
         assert!(arc_path(10.0, 2.0).starts_with("M0 -10"));
     }

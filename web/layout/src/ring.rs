@@ -44,10 +44,10 @@ pub fn weighted_slices(shares: &[u32]) -> Vec<RingSlice> {
 /// Consecutive slices from (owner, width) pairs.
 #[must_use]
 pub fn partition_slices(partitions: &[(usize, u32)]) -> Vec<RingSlice> {
-    let total: u64 = partitions.iter().map(|partition| u64::from(partition.1)).sum();
+    let total: u64 = partitions.iter().map(|(_, width)| u64::from(*width)).sum();
     let step = TAU / total.max(1) as f64;
     let mut end = 0.0;
-    let owned = partitions.iter().filter(|partition| partition.1 > 0);
+    let owned = partitions.iter().filter(|(_, width)| *width > 0);
     owned
         .map(|(owner, width)| {
             let start = end;
@@ -99,7 +99,7 @@ pub fn band_path(
     path
 }
 
-/// Appends one sector of a band to a path. A sector thinner than a twentieth of a pixel is left out.
+/// Appends one sector of a band to a path, unless it is thinner than a twentieth of a pixel.
 pub fn push_sector(
     path: &mut String,
     center: Point,
@@ -113,6 +113,8 @@ pub fn push_sector(
     if (end - start) * outer_radius < 0.05 {
         return;
     }
+    // Draw the outer arc clockwise and the inner arc back. The syntax of an SVG arc is
+    // `A rx ry rotation large-arc sweep x y`, and the rotation is always 0.
     let large_arc_flags = if end - start > TAU / 2.0 { " 0 1 " } else { " 0 0 " };
     for (command, radius, from, sweep, to) in
         [("M", outer_radius, start, "1 ", end), ("L", inner_radius, end, "0 ", start)]
@@ -140,7 +142,8 @@ pub fn ticks_path(
     inner_radius: f64,
     outer_radius: f64,
 ) -> String {
-    let mut path = String::with_capacity(positions.len() * 28);
+    const BYTES_PER_TICK: usize = 28;
+    let mut path = String::with_capacity(positions.len() * BYTES_PER_TICK);
     for &position in positions {
         push_spoke(&mut path, center, ring_angle(position), inner_radius, outer_radius);
     }

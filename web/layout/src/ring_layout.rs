@@ -1,4 +1,7 @@
-//! Fits a ring, its nodes and their labels into a rectangle.
+//! Fits a hash ring, its nodes and their labels into a rectangle.
+//!
+//! The ring is drawn as a band that shows key ownership, with the nodes on a larger circle around
+//! it. Lengths are in pixels, and angles in radians clockwise from twelve o'clock.
 
 use std::f64::consts::TAU;
 
@@ -27,7 +30,8 @@ impl RingGeometry {
     #[must_use]
     pub fn name_font_size(&self, name: &str) -> Option<f64> {
         let size = (self.node_radius * 0.62).clamp(7.0, 14.0);
-        (name.chars().count() as f64 * size * 0.62 < self.spacing).then_some(size)
+        let char_width_per_size = 0.62;
+        (name.chars().count() as f64 * size * char_width_per_size < self.spacing).then_some(size)
     }
 }
 
@@ -43,8 +47,9 @@ pub struct NodePosition {
 /// Width and height of a two-line node label.
 const LABEL_SIZE: (f64, f64) = (68.0, 27.0);
 
-/// Places nodes near `angles`, reserving `title_height` pixels on top. Labels go beside the nodes or above
-/// and below them, whichever leaves the larger ring, and are omitted if they would overlap.
+/// Places nodes near `angles`, reserving `title_height` pixels on top. Labels go beside the nodes
+/// or above and below them, whichever leaves the larger ring. They are omitted if they would
+/// overlap, the frame is small or there are many nodes.
 #[must_use]
 pub fn fit(frame: Rect, title_height: f64, angles: &[f64]) -> RingGeometry {
     let side = frame.width.min(frame.height - title_height);

@@ -42,30 +42,32 @@ const FLAT_RATIO: f64 = 1.05;
 const MAX_FIT_ERROR: f64 = 0.35;
 /// A larger relative error adds a caveat to the description.
 const ROUGH_FIT_ERROR: f64 = 0.1;
+/// A model this accurate may peak within the measured range even if no decline was observed.
 const CLOSE_FIT_ERROR: f64 = 0.01;
 
 fn is_flat(points: &[(f64, f64)]) -> bool {
-    points.iter().all(|a| points.iter().all(|b| a.1 <= b.1 * FLAT_RATIO))
+    points.iter().all(|&(_, x)| points.iter().all(|&(_, other_x)| x <= other_x * FLAT_RATIO))
 }
 
 /// Whether throughput at the largest N is clearly below the maximum.
 fn declines(points: &[(f64, f64)]) -> bool {
-    let last = points.iter().max_by(|a, b| a.0.total_cmp(&b.0));
-    last.is_some_and(|last| points.iter().any(|point| point.1 > last.1 * FLAT_RATIO))
+    let last = points.iter().max_by(|(n, _), (other_n, _)| n.total_cmp(other_n));
+    last.is_some_and(|&(_, last_x)| points.iter().any(|&(_, x)| x > last_x * FLAT_RATIO))
 }
 
 /// The smallest N from which throughput is flat over at least two samples.
 fn plateau_start(points: &[(f64, f64)]) -> Option<f64> {
     let is_plateau = |from: &f64| {
-        let rest: Vec<_> = points.iter().copied().filter(|point| point.0 >= *from).collect();
+        let rest: Vec<_> = points.iter().copied().filter(|&(n, _)| n >= *from).collect();
         rest.len() > 1 && is_flat(&rest)
     };
-    points.iter().map(|point| point.0).filter(is_plateau).reduce(f64::min)
+    points.iter().map(|&(n, _)| n).filter(is_plateau).reduce(f64::min)
 }
 
-/// Minimizes squared relative error using only the enabled terms; `None` if a coefficient is
-/// negative.
+/// Minimizes squared relative error using only the `enabled` terms of [base, contention,
+/// coherency]; `None` if a coefficient is negative.
 fn fit_terms(samples: &[(f64, f64)], enabled: [bool; 3]) -> Option<UslModel> {
+    // The normal equations, as an augmented matrix.
     let mut rows = [[0.0; 4]; 3];
     for (n, x) in samples {
         let terms = [1.0, n - 1.0, n * (n - 1.0)].map(|term| term * x / n);
@@ -90,10 +92,11 @@ pub fn fit(points: &[(f64, f64)]) -> Option<UslModel> {
         return None;
     }
     let error = |model: &UslModel| model.max_error(&samples);
+    // Try linear scaling, contention only, coherency only, and both.
     let enabled = [[true, false, false], [true, true, false], [true, false, true], [true; 3]];
     let models = enabled.into_iter().filter_map(|enabled| fit_terms(&samples, enabled));
     // Accept a peak within the measured range only if a decline was observed or the fit is close.
-    let is_within = |peak: f64| samples.iter().any(|point| point.0 >= peak);
+    let is_within = |peak: f64| samples.iter().any(|&(n, _)| n >= peak);
     let models = models.filter(|model| {
         declines(&samples)
             || error(model) <= CLOSE_FIT_ERROR
@@ -105,13 +108,13 @@ pub fn fit(points: &[(f64, f64)]) -> Option<UslModel> {
     best.filter(|model| error(model) <= MAX_FIT_ERROR)
 }
 
-/// Summarizes how throughput scales; `None` for fewer than three samples.
+/// Summarizes how throughput scales with `parameter`, such as "nodes"; `None` below three samples.
 #[must_use]
 pub fn describe(points: &[(f64, f64)], parameter: &str) -> Option<String> {
-    let best = points.iter().max_by(|a, b| a.1.total_cmp(&b.1));
-    let best = best.filter(|best| points.len() >= 3 && best.1 > 0.0)?;
+    let best = points.iter().copied().max_by(|(_, x), (_, other_x)| x.total_cmp(other_x));
+    let (n_at_max, max_throughput) = best.filter(|&(_, x)| points.len() >= 3 && x > 0.0)?;
     if is_flat(points) {
-        let rate = unit::format_value(best.1, "/s");
+        let rate = unit::format_value(max_throughput, "/s");
         let limit = if parameter == "clients" { "a saturated node" } else { "the offered load" };
         return Some(format!(
             "Throughput stays at {rate} with any number of {parameter}: it is limited by \
@@ -119,7 +122,7 @@ pub fn describe(points: &[(f64, f64)], parameter: &str) -> Option<String> {
         ));
     }
     if let Some(from) = plateau_start(points).filter(|_| !declines(points)) {
-        let (rate, from) = (unit::format_value(best.1, "/s"), unit::count(from));
+        let (rate, from) = (unit::format_value(max_throughput, "/s"), unit::count(from));
         let model = fit(points).map_or_else(String::new, |model| {
             format!(" {}{}", model.describe(), model.fit_caveat(points))
         });
@@ -130,8 +133,8 @@ pub fn describe(points: &[(f64, f64)], parameter: &str) -> Option<String> {
     // The coefficients are not meaningful as fractions if X(2) ≤ X(1).
     let Some(model) = fit(points).filter(|model| model.throughput(2.0) > model.throughput(1.0))
     else {
-        let best_n = unit::count(best.0);
-        return Some(match points.iter().all(|point| best.0 <= point.0) {
+        let best_n = unit::count(n_at_max);
+        return Some(match points.iter().all(|&(n, _)| n_at_max <= n) {
             true => format!("Adding {parameter} reduces throughput: it is highest with {best_n}."),
             false => {
                 format!(
@@ -142,7 +145,7 @@ pub fn describe(points: &[(f64, f64)], parameter: &str) -> Option<String> {
         });
     };
     let peak_text = match model.peak().map(|peak| peak.round().max(1.0)) {
-        Some(peak) if points.iter().all(|point| point.0 < peak) => {
+        Some(peak) if points.iter().all(|&(n, _)| n < peak) => {
             format!("the extrapolated peak is at {} {parameter}", unit::count(peak))
         }
         Some(peak) => format!("throughput peaks at {} {parameter}", unit::count(peak)),
@@ -154,7 +157,7 @@ pub fn describe(points: &[(f64, f64)], parameter: &str) -> Option<String> {
 impl UslModel {
     /// The largest relative error.
     fn max_error(self, points: &[(f64, f64)]) -> f64 {
-        let samples = points.iter().filter(|point| point.1 > 0.0);
+        let samples = points.iter().filter(|(_, x)| *x > 0.0);
         samples.map(|(n, x)| (self.throughput(*n) / x - 1.0).abs()).fold(0.0, f64::max)
     }
 

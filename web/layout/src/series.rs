@@ -1,4 +1,4 @@
-//! Step and area paths for time series.
+//! SVG step and area paths for time series. A point is `(time, value)`.
 
 use std::fmt::Write as _;
 
@@ -37,6 +37,7 @@ pub fn round_up(value: f64) -> f64 {
     }
     let power = crate::decade(value);
     for factor in [1.0, 1.5, 2.0, 3.0, 5.0, 8.0] {
+        // The tolerance absorbs floating-point error.
         if factor * power >= value * 0.999_999 {
             return factor * power;
         }
@@ -49,7 +50,6 @@ pub fn round_up(value: f64) -> f64 {
 #[must_use]
 pub fn step_path(points: &[(u64, f64)], scale: TimeScale, y_scale: ValueScale) -> String {
     let mut path = String::new();
-    let mut command = 'M';
     let mut index = 0;
     while index < points.len() {
         let x = scale.x(points[index].0);
@@ -64,9 +64,8 @@ pub fn step_path(points: &[(u64, f64)], scale: TimeScale, y_scale: ValueScale) -
         if x < -1.0 || x > scale.width + 1.0 || !last.is_finite() {
             continue;
         }
-        if command == 'M' {
+        if path.is_empty() {
             let _ = write!(path, "M{} {}", format_px(x), format_px(y_scale.y(last)));
-            command = 'L';
         } else {
             let _ = write!(path, "H{}", format_px(x));
         }

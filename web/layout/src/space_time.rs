@@ -16,22 +16,21 @@ pub fn lifeline_y(index: usize, count: usize, height: f64) -> f64 {
     (index as f64 + 0.5) * height / count.max(1) as f64
 }
 
-/// `sent` and `arrival` are (time, y). A lost message ends `shortfall` pixels before the receiver's
-/// lifeline.
+/// A lost message ends `shortfall` pixels before the receiver's lifeline.
 #[must_use]
 pub fn message_segment(
     scale: TimeScale,
-    sent: (u64, f64),
-    arrival: (u64, f64),
+    (sent_at, sender_y): (u64, f64),
+    (arrived_at, receiver_y): (u64, f64),
     shortfall: f64,
 ) -> MessageSegment {
-    let (x1, x2) = (scale.x(sent.0), scale.x(arrival.0));
-    let fraction = shortfall / (arrival.1 - sent.1).abs().max(1.0);
+    let (x1, x2) = (scale.x(sent_at), scale.x(arrived_at));
+    let fraction = shortfall / (receiver_y - sender_y).abs().max(1.0);
     MessageSegment {
         x1,
-        y1: sent.1,
+        y1: sender_y,
         x2: x2 - (x2 - x1) * fraction,
-        y2: arrival.1 - (arrival.1 - sent.1) * fraction,
+        y2: receiver_y - (receiver_y - sender_y) * fraction,
     }
 }
 

@@ -146,23 +146,23 @@ fn compare_latency(responsive: &[&RequestStats]) -> String {
     )
 }
 
-/// Describes where latency first exceeds three times its minimum. `times` pairs each parameter
+/// Describes where latency first exceeds three times its minimum. `latencies` pairs each parameter
 /// value with its p99 in microseconds.
 #[must_use]
 pub fn describe_knee(latencies: &[(String, f64)], parameter: &str) -> Option<String> {
     const KNEE_FACTOR: f64 = 3.0;
-    let min = latencies.iter().map(|time| time.1).fold(f64::MAX, f64::min);
-    let knee = latencies.iter().position(|time| time.1 > min * KNEE_FACTOR)?;
+    let min = latencies.iter().map(|(_, p99)| *p99).fold(f64::MAX, f64::min);
+    let knee = latencies.iter().position(|(_, p99)| *p99 > min * KNEE_FACTOR)?;
     let (value, time) = &latencies[knee];
-    let before = knee.checked_sub(1).map(|before| &latencies[before])?;
+    let (previous_value, previous_p99) = knee.checked_sub(1).map(|before| &latencies[before])?;
     let with_unit = |value: &str| match value.parse::<f64>() {
         Ok(_) => format!("{value} {parameter}"),
         Err(_) => value.to_owned(),
     };
     Some(format!(
         "The p99 latency stays within {} up to {}; at {} it rises to {}.",
-        unit::time(before.1),
-        with_unit(&before.0),
+        unit::time(*previous_p99),
+        with_unit(previous_value),
         with_unit(value),
         unit::time(*time),
     ))
@@ -175,6 +175,7 @@ pub fn summarize_violation(expectation: &str, reason: &str) -> String {
 }
 
 /// Describes up to two metrics that appear in expectations and differ between clusters.
+/// `primary` holds the metrics of the main comparison table, each with one cell per cluster.
 #[must_use]
 pub fn summarize_expected(
     primary: &[ComparedMetric],
@@ -200,6 +201,7 @@ pub fn summarize_expected(
         let has_rank = |rank| cells.iter().any(|(cell, _)| cell.rank == Some(rank));
         let is_ranked = has_rank(Rank::Best) && has_rank(Rank::Worst);
         let candidates = || cells.iter().filter(|(cell, _)| !is_ranked || cell.rank.is_some());
+        // `min` and `max` each pair a cell with the name of its cluster.
         let min = candidates().min_by_key(|(cell, _)| cell.value)?;
         let max = candidates().max_by_key(|(cell, _)| cell.value)?;
         if min.0.formatted == max.0.formatted {
@@ -216,6 +218,7 @@ pub fn summarize_expected(
                 0 => with_cluster(extreme),
                 more => format!("{} ({} and {more} more)", extreme.0.formatted, extreme.1),
             };
+            // One extreme is an outlier if all remaining clusters tie with the opposite extreme.
             let is_outlier =
                 |(_, rest): &(_, &(&MetricCell, &String))| ties(rest.0) + 2 == cells.len();
             match [(min, max), (max, min)].into_iter().find(is_outlier) {

@@ -2,6 +2,10 @@
 
 use super::{point, unit};
 
+/// The shortest time range that zooming can reach.
+const MIN_SPAN_MICROS: f64 = 50.0;
+const MAX_TICK_INTERVALS: u64 = 200;
+
 /// Maps `start..=end`, in microseconds, onto `width` pixels.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct TimeScale {
@@ -40,7 +44,7 @@ impl TimeScale {
     pub fn zoom(self, x: f64, factor: f64, limit: u64) -> (u64, u64) {
         let limit = limit.max(1) as f64;
         let anchor = self.start + (x / self.width).clamp(0.0, 1.0) * (self.end - self.start);
-        let span = ((self.end - self.start) / factor).clamp(50.0_f64.min(limit), limit);
+        let span = ((self.end - self.start) / factor).clamp(MIN_SPAN_MICROS.min(limit), limit);
         let start = (anchor - (x / self.width) * span).clamp(0.0, (limit - span).max(0.0));
         (start.round() as u64, (start + span).round() as u64)
     }
@@ -58,7 +62,7 @@ pub fn ticks(scale: TimeScale, gap: f64) -> Vec<Tick> {
     let step = round_step((scale.end - scale.start) / (scale.width / gap).max(1.0));
     let first = (scale.start / step).ceil() as u64;
     let last = (scale.end / step).floor() as u64;
-    (first..=last.min(first + 200))
+    (first..=last.min(first + MAX_TICK_INTERVALS))
         .map(|index| {
             let time = (index as f64 * step).round();
             let label = match time {
@@ -81,6 +85,7 @@ pub fn round_step(min: f64) -> f64 {
     let min = min.max(1.0);
     let power = crate::decade(min);
     for factor in [1.0, 2.0, 5.0, 10.0] {
+        // The 0.1 % tolerance absorbs floating-point error.
         if factor * power >= min * 0.999 {
             return factor * power;
         }
@@ -98,7 +103,7 @@ pub struct MarkGroup {
     pub count: usize,
 }
 
-/// Groups marks closer than `gap` pixels. `times` must be sorted.
+/// Groups marks closer than `gap` pixels, up to a width of three gaps. `times` must be sorted.
 #[must_use]
 pub fn group_marks(times: &[u64], scale: TimeScale, gap: f64) -> Vec<MarkGroup> {
     let mut result: Vec<MarkGroup> = Vec::new();

@@ -119,7 +119,8 @@ pub fn percent(fraction: f64) -> String {
     }
 }
 
-/// `unit` is `us`, `bytes`, `%`, `/s`, a plural noun, or empty for a plain count.
+/// `unit` is `us`, `bytes`, `bytes/s`, `ms`, `MB`, `%`, `/s`, a plural noun, or empty for a plain
+/// count. With `%`, the value is a fraction of 1.
 #[must_use]
 pub fn format_value(value: f64, unit: &str) -> String {
     match unit {

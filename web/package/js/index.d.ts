@@ -1,24 +1,24 @@
-// The types of shardlab. They need no library but that of the language itself.
+// These declarations require neither DOM nor Node types.
 
 /**
  * Loads the engine. Await it once before anything else; further calls wait for the same load.
  *
- * `source` is for hosts where the file `engine.wasm` does not lie beside the package's code: its address (a text
+ * `source` overrides the default location of `engine.wasm`. Pass its URL (a string
  * or a `URL`), its bytes, or a compiled `WebAssembly.Module`.
  */
 export function load(source?: string | object): Promise<void>;
 /** The version of the engine. */
 export function version(): string;
-/** Runs a text to its end. */
+/** Runs a scenario to completion. */
 export function run(text: string): Report;
-/** Reads a text without running it. */
+/** Parses a scenario without running it. */
 export function parse(text: string): Parsed;
-/** Runs a text with each seed from `from` up to but not including `to`. */
+/** Runs a scenario with each seed from `from` up to but not including `to`. */
 export function sweep(text: string, from: number, to: number): SeedReport[];
 
 /**
- * One expectation and what became of it. `untested`: it is about a law that nothing in the run put to the test, so
- * that it does not count as held and is no failure of the law either.
+ * The result of one expectation. `untested` means that the run never exercised the invariant, so it counts as
+ * neither satisfied nor violated.
  */
 export interface Verdict {
   text: string;
@@ -28,7 +28,7 @@ export interface Verdict {
   reason: string;
   at_us: number | null;
 }
-/** One measured number: ready to be read, and in millionths of its base unit. */
+/** A measurement. `shown` is formatted for display; `value` is in millionths of the base unit. */
 export interface Metric {
   name: string;
   shown: string;
@@ -36,8 +36,8 @@ export interface Metric {
   meaning: string;
 }
 /**
- * Something wrong with a text, with its place in bytes and a word that may have been meant; a mild one is a hint
- * that keeps nothing from running.
+ * An error or warning with its byte range and an optional spelling suggestion. `mild` marks a warning, which does
+ * not prevent the scenario from running.
  */
 export interface Diagnostic {
   line: number;
@@ -47,7 +47,7 @@ export interface Diagnostic {
   suggestion: string | null;
   mild: boolean;
 }
-/** What a text says, as far as it was understood. */
+/** A parsed scenario, possibly partial if there are errors. */
 export interface Parsed {
   title: string;
   summary: string;
@@ -56,10 +56,10 @@ export interface Parsed {
   link: string;
 }
 /**
- * What a run measured. `ok` if the text was understood, the run came to its end, and all that it expects holds;
- * `truncated` says that it was cut before its end, and why. What it had not decided by then has `holds: null`.
- * `hash` is that of its whole trace: the same text gives the same hash everywhere. `remarks` are on what happened:
- * statements that changed nothing, orders that were refused or still wait.
+ * The result of a run. `ok` means that the scenario parsed, ran to completion and met every expectation.
+ * `truncated` is the reason for stopping early; expectations still undecided then have `holds: null`.
+ * `hash` is the trace hash, identical on every platform. `remarks` are runtime warnings about statements that had
+ * no effect and commands that were rejected or are still pending.
  */
 export interface Report {
   title: string;
@@ -74,9 +74,9 @@ export interface Report {
   remarks: Diagnostic[];
 }
 /**
- * What became of one seed: what failed with its measure, the same expectations alone, how many were not decided,
- * which laws nothing put to the test, and whether the run was cut. A text with mistakes does not hold: `diagnostics`
- * says what was not understood.
+ * The result for one seed. `failed` lists failed expectations with their measured values, `broken` lists them
+ * without values, and `untested` lists invariants that were never exercised. An invalid scenario has
+ * `holds: false` and its errors in `diagnostics`.
  */
 export interface SeedReport {
   seed: number;

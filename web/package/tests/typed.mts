@@ -1,4 +1,4 @@
-// A user's program: the type checker reads it, and the bundler makes a page of it.
+// Sample consumer for the type-checking and bundler tests.
 
 import { load, parse, run, sweep, type Report } from "shardlab";
 

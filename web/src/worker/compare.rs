@@ -1,4 +1,6 @@
 //! Measures every placement strategy on the same keys.
+//!
+//! The job's scenario declares one cluster per strategy, and each becomes a row of the result.
 
 #![expect(
     clippy::disallowed_methods,
@@ -38,6 +40,7 @@ pub(super) fn run(job: CompareJob) {
             views::benchmark_lookups(session.cluster_nodes(cluster), TIMED_LOOKUPS)
         });
         let lookup_ns = elapsed_ms * 1e6 / TIMED_LOOKUPS as f64;
+        // Each cell has a display text and a numeric value.
         let columns = row.cells.iter().map(|cell| (cell.format(), cell.millionths as f64));
         let lookup = (format!("{} ns", unit::significant(lookup_ns)), lookup_ns);
         let (cells, values) = columns.chain([lookup]).unzip();

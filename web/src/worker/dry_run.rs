@@ -1,4 +1,4 @@
-//! Runs slow SQL statements without a time limit.
+//! Dry runs: executes slow SQL statements without a time limit, on the worker's own simulation.
 
 #![expect(
     clippy::disallowed_methods,
@@ -25,6 +25,9 @@ thread_local! {
 }
 
 /// Reports progress and never times out. The page cancels by terminating the worker.
+///
+/// The callback is the budget's clock, and receives the number of newly processed rows. It always
+/// returns time zero.
 static UNLIMITED: ExecutionBudget = ExecutionBudget::new(|rows| {
     ROWS.set(ROWS.get() + u64::from(rows));
     if now_ms() >= NEXT_REPORT_MS.get() {

@@ -37,11 +37,12 @@ pub(super) async fn run(job: HistoryJob) {
         respond::<HistoryJob>(HistoryResponse::Progress { done, total });
         yield_now().await;
     }
-    let report = to_layout(check.to_view(None, true));
+    let report = to_layout(check.to_view(/* key */ None, /* counterexample_only */ true));
     respond::<HistoryJob>(HistoryResponse::Checked { report, elapsed_ms: now_ms() - started });
     COMPLETED_CHECK.set(Some(check));
 }
 
+/// Responds with the selected part of the most recently checked history.
 pub(super) fn select(selection: &Selection) {
     COMPLETED_CHECK.with_borrow(|check| {
         let Some(check) = check else { return };
@@ -57,6 +58,7 @@ fn parse(job: &HistoryJob) -> Result<HistoryFileCheck, ImportError> {
     let _ = reserve.try_reserve(bytes.len().saturating_mul(4));
     drop(std::hint::black_box(reserve));
 
+    // An empty format name selects automatic detection.
     HistoryFileCheck::open(job.format.as_deref().unwrap_or_default(), &bytes).map_err(
         |(line, message)| {
             let text = String::from_utf8_lossy(&bytes);

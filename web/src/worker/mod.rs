@@ -41,6 +41,7 @@ pub fn set_panic_hook() {
 /// If the message is not a [`Request`].
 #[wasm_bindgen(skip_typescript)]
 pub async fn handle_worker_request(message: JsValue) -> Result<(), JsValue> {
+    // Calling `run_job` through a pointer keeps the labs' code in the lazily loaded wasm file.
     (crate::labs::loaded().run_job)(serde_wasm_bindgen::from_value(message)?).await;
     Ok(())
 }

@@ -1,4 +1,4 @@
-//! Runs the variants of a scenario.
+//! Runs a scenario once per seed, or once per value of its `vary` statement.
 
 use shardlab::LABS;
 use shardlab::session::MetricView;
@@ -32,5 +32,6 @@ pub(super) async fn run(job: ParameterSweepJob) {
 }
 
 fn metric(view: MetricView) -> Metric {
+    // `view.value` is in millionths.
     Metric { name: view.name, value: view.value as f64 / 1e6, formatted: view.formatted }
 }

@@ -10,6 +10,7 @@ pub(super) async fn run(job: ShrinkJob) {
     let mut shrinker =
         Shrinker::new(LABS, &job.scenario, &job.expectation).with_files(job.files.into_files());
     let mut next_report = 0.0;
+    // `step` tries one reduction and returns true once shrinking is done.
     while !shrinker.step() {
         if now_ms() >= next_report {
             report(&shrinker, None);

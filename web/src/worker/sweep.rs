@@ -25,6 +25,8 @@ pub(super) async fn run(job: SweepJob) {
     respond::<SweepJob>(SweepResponse::Done);
 }
 
+/// Converts the JavaScript API's report to the worker's, adding the scenario's first error, if any.
+/// `holds`, `undecided` and `untested` summarize the results of the scenario's `expect` lines.
 fn summarize(seed: u64, session: &Session) -> SeedReport {
     let report::SeedReport {
         holds,

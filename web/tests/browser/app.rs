@@ -1,4 +1,7 @@
 //! Behavior common to all labs: routing, seeds, focus and cleanup.
+//!
+//! In URLs, `at` opens the scenario paused at that simulated time and `sel` selects a node. Clock
+//! values are in microseconds. `.hero` is the start page's banner.
 
 use leptos::prelude::{document, window};
 use shardlab::session::encode_link;
@@ -62,6 +65,7 @@ async fn back_and_forward_step_through_edits() {
 
 #[wasm_bindgen_test]
 async fn published_links_open() {
+    // Each entry is a `link <encoded scenario>` line followed by the indented scenario text.
     let fixture = include_str!("../../../tests/golden/links.txt");
     let entries: Vec<_> = fixture.split("\nlink ").skip(1).collect();
     assert!(!entries.is_empty());

@@ -1,4 +1,5 @@
-//! Regression test for `shardlab_ui::executor`.
+//! Regression test for `shardlab_ui::executor`, which ties Leptos tasks to their reactive owner.
+//! Without it, an already scheduled effect runs once more after its component is removed.
 
 use leptos::prelude::*;
 use wasm_bindgen_test::wasm_bindgen_test;

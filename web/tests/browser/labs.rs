@@ -1,4 +1,7 @@
 //! One case per lab: its view, an interaction, the share link and the trace hash.
+//!
+//! Counts, cluster names (`rush`, `many`, `aware`) and values come from each case's scenario in
+//! `static/scenarios`. `many.n21` is node `n21` of cluster `many`.
 
 use include_dir::{Dir, include_dir};
 use shardlab::session::Session;

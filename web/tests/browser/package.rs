@@ -89,6 +89,7 @@ async fn invalid_arguments_throw() {
             "{from}..{to}"
         );
     }
+    // A syntax error in the scenario is reported, not thrown.
     let report = api::run(&"rng 3 nodes".into()).expect("`run` should succeed");
     assert_eq!(field(&report, "ok").as_bool(), Some(false));
 }

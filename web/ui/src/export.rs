@@ -84,11 +84,13 @@ pub struct Captions<'a> {
 }
 
 const CAPTION_HEIGHT: f64 = 28.0;
+const LINE_HEIGHT: f64 = 18.0;
 /// Upper estimate of the mean caption character width, in pixels.
 const CHAR_WIDTH: f64 = 7.5;
 const SVG_NAMESPACE: &str = "http://www.w3.org/2000/svg";
 
-/// Captures the visible drawing; `overlay_svg` converts its HTML overlays to SVG.
+/// Captures the visible drawing: the stage (the picture of the clusters), a space-time diagram, a
+/// history or a chart. `overlay_svg` converts the stage's HTML overlays to SVG.
 #[must_use]
 pub fn capture_stage(overlay_svg: impl Fn(&Element) -> String) -> Option<SvgImage> {
     let source = document().query_selector(DRAWING_SELECTOR).ok()??;
@@ -154,13 +156,13 @@ impl SvgImage {
             let line_end = fitting_prefix.map_or(rest.len(), |fitting_prefix| {
                 fitting_prefix.rfind(' ').map_or(rest.len(), |at| at + 1)
             });
-            height += 18.0;
+            height += LINE_HEIGHT;
             copy.append_child(&line(&rest[..line_end], height - 4.0, 400)?).ok()?;
             rest = &rest[line_end..];
         }
         let link = document().create_element_ns(Some(SVG_NAMESPACE), "a").ok()?;
         link.set_attribute("href", captions.link).ok()?;
-        link.append_child(&line(captions.footer, height + 18.0, 400)?).ok()?;
+        link.append_child(&line(captions.footer, height + LINE_HEIGHT, 400)?).ok()?;
         copy.append_child(&line(captions.title, -9.0, 600)?).ok()?;
         copy.append_child(&link).ok()?;
         height += 2.0 * CAPTION_HEIGHT;

@@ -14,6 +14,7 @@ use shardlab_runtime::lab::Registry;
 
 /// The labs that the application offers.
 pub struct Labs {
+    /// The labs' simulation code, as opposed to their views.
     pub engines: Registry,
     /// In the order in which layers and panels appear.
     pub views: &'static [&'static LabUi],
@@ -46,7 +47,7 @@ pub struct LabUi {
     pub stage: fn(StageContext) -> StageLayers,
     /// Height needed below the drawings, given the stage width.
     pub footer_height: fn(f64) -> f64,
-    /// Replaces "Nodes" on the stage mode switch.
+    /// Label of the button that switches the stage to this lab's drawing. Defaults to "Nodes".
     pub stage_label: Option<&'static str>,
     /// A scenario line suggested as a starting point.
     pub starter_line: &'static str,
@@ -55,7 +56,7 @@ pub struct LabUi {
     pub time_series: &'static [&'static str],
     /// Panels in the inspector.
     pub panels: &'static [Panel],
-    /// Panels shown above the verdicts.
+    /// Panels shown above the verdicts, which are the results of the scenario's `expect` lines.
     pub result_panels: &'static [Panel],
     /// Shard key analysis tools, offered even if the lab has no cluster in the session.
     pub tool_panels: &'static [Panel],
@@ -76,8 +77,8 @@ pub struct LabUi {
     pub lane: Option<TimelineLane>,
     /// Suggested queries for the "Run until" field, most useful first.
     pub run_until_suggestions: &'static [&'static str],
-    /// "Run until" terms that must match the event's kind, because any event's text may mention
-    /// them.
+    /// "Run until" normally searches the text of events. These terms must match the event's
+    /// kind instead, because the text of unrelated events may mention them.
     pub event_kinds: &'static [&'static str],
     pub supports_key_lookup: bool,
     /// Metrics are read at the current time rather than over the whole run.
@@ -136,7 +137,7 @@ pub struct TimelineLane {
 
 /// A collapsible panel.
 pub struct Panel {
-    /// Local storage key.
+    /// Identifies the panel in the browser's local storage.
     pub name: &'static str,
     pub title: &'static str,
     /// Whether the panel is initially expanded.

@@ -1,4 +1,4 @@
-//! Bindings to the crash screen in `static/load.mjs`.
+//! Bindings to the page that hosts the module: its crash screen (`static/load.mjs`) and memory use.
 
 use wasm_bindgen::{JsCast, JsValue};
 

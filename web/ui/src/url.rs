@@ -1,4 +1,6 @@
 //! Application state in the URL fragment: scenario, time, selection and stage mode.
+//!
+//! The stage is the page's main drawing area; its mode selects the diagram that it shows.
 
 use leptos::prelude::window;
 
@@ -6,10 +8,11 @@ use crate::player::{SelectedItem, StageMode};
 
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct UrlState {
-    /// The encoded scenario; empty for the start page.
+    /// The encoded scenario, `gallery=NAME` or `CHOOSE_KEY_ROUTE`; empty for the start page.
     pub encoded_scenario: String,
     /// Simulated time, in microseconds.
     pub time_micros: Option<u64>,
+    /// At most two selected items, such as nodes or messages.
     pub selection: Vec<SelectedItem>,
     /// Overrides the scenario's default mode.
     pub stage_mode: Option<StageMode>,
@@ -58,7 +61,9 @@ impl UrlState {
     }
 }
 
+/// The fragment of the shard key advisor's page.
 pub const CHOOSE_KEY_ROUTE: &str = "choose-key";
+
 
 const GALLERY_PREFIX: &str = "gallery=";
 

@@ -1,4 +1,7 @@
 //! Messages for comparing placement strategies.
+//!
+//! A *placement* is a cluster in the scenario that assigns a set of keys to nodes by one strategy.
+//! Each placement becomes one row of the comparison table.
 
 use serde::{Deserialize, Serialize};
 

@@ -1,4 +1,4 @@
-//! Messages for dry runs of SQL statements that would block the page.
+//! Web Worker messages for dry runs of SQL statements that are too slow for the UI thread.
 
 use serde::{Deserialize, Serialize};
 
@@ -55,7 +55,7 @@ pub enum Outcome {
     Scenario {
         /// The result of the first statement that ended at or after the requested time.
         summary: Option<String>,
-        /// The number of expectations that held.
+        /// The number of the scenario's `expect` assertions that held.
         passed: usize,
         /// The number of expectations.
         total: usize,

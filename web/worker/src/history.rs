@@ -1,4 +1,7 @@
 //! Messages for checking imported histories.
+//!
+//! The page exchanges these messages with a web worker. A history is a log of client operations,
+//! such as Jepsen records, that is checked for consistency violations.
 
 use serde::{Deserialize, Serialize};
 use shardlab_layout::history::{HistoryReport, OperationBar};
@@ -68,7 +71,8 @@ pub struct ImportError {
     pub message: String,
 }
 
-/// Converts a checked history to the input of the layout.
+/// Converts the runtime's view of a checked history to the type from which the page lays out its
+/// diagram, with one bar per operation.
 #[must_use]
 pub fn to_layout(history: OperationHistoryView) -> HistoryReport {
     let bar = |bar: HistoryBarView| OperationBar {

@@ -1,4 +1,6 @@
 //! Messages of seed sweeps.
+//!
+//! A sweep runs one scenario with many random seeds in a web worker.
 
 use std::ops::Range;
 
@@ -47,7 +49,7 @@ pub struct SeedReport {
     pub failure_details: Vec<String>,
     /// The failed expectations as written in the scenario.
     pub failed_expectations: Vec<String>,
-    /// The number of undecided expectations.
+    /// The number of expectations that neither passed nor failed, as when a checker gave up.
     pub undecided: u32,
     /// Expectations about invariants that the run never exercised.
     pub untested: Vec<String>,

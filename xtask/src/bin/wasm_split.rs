@@ -1,6 +1,8 @@
 //! Runs Leptos's upstream splitter on the page's module and replaces the files that Trunk staged.
 //!
 //! Splitting must happen between the linker and wasm-bindgen, where Trunk has no hook.
+//!
+//! The result is a main module and one lazily loaded module for the labs.
 
 use std::fs;
 use std::path::{Path, PathBuf};

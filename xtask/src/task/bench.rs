@@ -1,4 +1,5 @@
-//! `cargo xtask bench`. Native benchmarks are in `tests/peers`, the others in `tests/src/bench`.
+//! `cargo xtask bench`. Browser and commit benchmarks are in `tests/src/bench` and run through the
+//! `harness` binary. The others are in the `tests/peers` crate.
 
 use std::path::PathBuf;
 
@@ -23,7 +24,7 @@ pub(crate) struct Options {
 
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum Benchmark {
-    /// Simulator events per second with 5, 50 and 1,000 nodes, against a bare heap.
+    /// Simulator events per second with 5, 50 and 1,000 nodes, against a bare priority queue.
     Kernel,
     /// Ring lookups, joins and Maglev tables against six crates (thread time including hashing,
     /// median ratio per round); a million keys under every strategy (best of three).

@@ -65,7 +65,8 @@ pub(crate) fn release_page(public_url: Option<&str>) -> Result<PathBuf> {
     Tool::WasmOpt.install()?;
     let dist = root().join("dist");
     let mut trunk = trunk("build", &dist)?;
-    // Without `--release`, Trunk leaves wasm-opt to the post-build hook, which splits first.
+    // Without `--release`, Trunk leaves wasm-opt to the post-build hook, which first splits the
+    // wasm module into separately loaded parts.
     trunk.args(["--cargo-profile=wasm-release", "--features=split"]);
     let module = target_dir().join(WASM_TARGET).join("wasm-release/shardlab-web.wasm");
     run(remap_paths(trunk.env(SPLIT_INPUT_VARIABLE, module)))?;
@@ -102,7 +103,7 @@ pub(crate) fn package() -> Result<PathBuf> {
     Ok(dist)
 }
 
-/// Builds the module that checks test vectors and histories in a browser.
+/// Builds the `oracle` crate, a wasm module that checks test vectors and histories in a browser.
 pub(super) fn oracle() -> Result<PathBuf> {
     install_wasm_tools()?;
     // Selecting the page too makes Cargo resolve the same features and reuse its build.

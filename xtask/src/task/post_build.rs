@@ -1,6 +1,6 @@
 //! Trunk's post-build hook. Adds everything that depends on the built files: the download size
 //! for the progress bar, the Content-Security-Policy and the service worker's file list. Also
-//! adds the files that the module loads: the web worker and the gallery previews.
+//! adds the files that the wasm module loads: the web worker and the gallery previews.
 
 use std::fs;
 use std::path::Path;
@@ -11,7 +11,8 @@ use serde_json::json;
 use sha2::{Digest, Sha256};
 use xtask::shell::{self, cargo, replace_once, root};
 
-/// Set by release builds to the path of the linker's output, which the hook then splits.
+/// Set by release builds to the path of the linker's output, which the hook then splits into the
+/// main module (`*_bg.wasm`) and a separately loaded one for the labs (`*_labs.wasm`).
 pub(super) const SPLIT_INPUT_VARIABLE: &str = "SHARDLAB_SPLIT_INPUT";
 
 pub(crate) fn run(dist: &Path) -> Result<()> {

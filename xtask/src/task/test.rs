@@ -1,4 +1,7 @@
 //! `cargo xtask test`: the CI tier and the full tier.
+//!
+//! The "page" is the web application, and a "flow" is one end-to-end test of it. `harness` is the
+//! binary in `tests/` that drives the browsers.
 
 use std::io::{BufRead, BufReader};
 use std::path::PathBuf;

@@ -6,7 +6,8 @@ use std::process::{Command, Stdio};
 
 use super::{SCHEMA, Tables};
 
-/// Loads CSV tables, then prints each query's best time of three and its rows.
+/// Loads CSV tables, then prints each query's best time of three and its rows. The arguments are
+/// the schema, from which our `shard by reference` clause is removed, and the queries.
 const SCRIPT: &str = r#"
 import duckdb, json, sys, tempfile, time
 db = duckdb.connect(config={"threads": 1})

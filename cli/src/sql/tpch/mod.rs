@@ -57,6 +57,7 @@ pub fn generate(scale: f64) -> Result<Tables, SqlCommandError> {
     }
     macro_rules! rows {
         ($generator:ident, $record:ident) => {
+            // The arguments `1, 1` select part 1 of 1, which is the whole table.
             lines(generators::$generator::new(scale, 1, 1).iter().map(csv::$record::new))
         };
     }
@@ -80,6 +81,7 @@ pub fn load(cluster: &mut Cluster, tables: &Tables, key: ShardKey) -> Result<(),
             .map_err(|error| SqlCommandError::Load { table: name, error })?;
     }
     let reshard = match key {
+        // `SCHEMA` already shards by order.
         ShardKey::Order => return Ok(()),
         ShardKey::Customer => "alter table orders shard by hash (o_custkey)",
         ShardKey::Part => "alter table lineitem shard by hash (l_partkey)",
@@ -97,6 +99,7 @@ fn run_query(cluster: &mut Cluster, text: &str) -> Result<Reply, SqlCommandError
 pub fn difference(actual: &[Row], expected: &[String]) -> Option<String> {
     let values_match = |(actual, expected): (&Value, &str)| match (actual, expected.parse::<f64>())
     {
+        // Only a quotient has more than six decimal places.
         (Value::Numeric(actual), Ok(expected)) if actual.scale() > 6 => {
             (actual.to_f64() - expected).abs() <= expected.abs() * 1e-13
         }
@@ -131,6 +134,7 @@ pub fn tpch(args: &TpchArgs) -> Result<bool, SqlCommandError> {
         let (mut bytes, mut log_ratio_sum) = (0, 0.0);
         for (index, query) in queries().enumerate() {
             let (mut reply, mut seconds) = (Reply::default(), f64::MAX);
+            // Report the fastest of three runs.
             for _ in 0..3 {
                 let start = Instant::now();
                 reply = run_query(&mut cluster, query)?;

@@ -168,6 +168,9 @@ impl Client<'_> {
     }
 }
 
+/// Selects the workload's random stream among those derived from one seed.
+const RNG_STREAM: u64 = 9;
+
 /// Loads the tables, runs the transactions, and checks that the tables are consistent.
 pub fn run(
     args: &WorkloadArgs,
@@ -176,7 +179,7 @@ pub fn run(
     let cluster = Cluster::new(Settings { shards: args.shards.into(), ..Settings::default() });
     let mut client = Client {
         cluster,
-        rng: Rng::derive(args.seed, 9),
+        rng: Rng::derive(args.seed, RNG_STREAM),
         costs: BTreeMap::new(),
         kind: None,
         observer,
@@ -190,6 +193,8 @@ pub fn run(
 }
 
 /// Runs a workload and prints statistics per transaction type.
+///
+/// The `bool` is the subcommand's success status. It is always true, because failures are errors.
 pub fn workload(args: &WorkloadArgs) -> Result<bool, WorkloadError> {
     if args.print {
         return run(args, &mut |sql, _| println!("{};", sql.trim_end_matches([';', '\n'])))

@@ -3,6 +3,7 @@
 //!
 //! Variables follow the specification's column prefixes: `w`, `d`, `c` and `o` are warehouse,
 //! district, customer and order IDs; `c_w` and `c_d` are the customer's warehouse and district.
+//! `args.scale` is the number of warehouses.
 
 use super::{Client, WorkloadArgs, WorkloadError, WorkloadResult};
 

@@ -7,6 +7,7 @@ const SKEW: f64 = 0.99;
 
 pub(super) fn run(client: &mut Client<'_>, args: &WorkloadArgs) -> WorkloadResult {
     let mut records = args.scale * 1_000;
+    // A YCSB record has ten fields of 100 bytes.
     let columns: Vec<String> = (0..10).map(|index| format!("field{index} text")).collect();
     let fields = vec![format!("'{:0100}'", 0); 10].join(", ");
     client.run(&format!(
@@ -27,11 +28,13 @@ pub(super) fn run(client: &mut Client<'_>, args: &WorkloadArgs) -> WorkloadResul
         WorkloadKind::YcsbD => (95, "read", "insert"),
         WorkloadKind::YcsbE => (95, "scan", "insert"),
         WorkloadKind::YcsbF => (50, "read", "read-modify-write"),
+        // Workload C is read-only.
         _ => (100, "read", "read"),
     };
     for txn_number in 1..=args.transactions {
         let sample = total * client.rng.below(1 << 40) as f64 / (1_u64 << 40) as f64;
         let rank = cumulative_weights.partition_point(|it| *it < sample) as u64;
+        // Workload D favors the most recently inserted records.
         let key = if args.name == WorkloadKind::YcsbD { records - rank } else { rank + 1 };
         let (field, length) = (client.rng.below(10), client.rng.between(1, 100));
         let read = format!("select * from usertable where ycsb_key = {key}");
@@ -50,6 +53,7 @@ pub(super) fn run(client: &mut Client<'_>, args: &WorkloadArgs) -> WorkloadResul
                 records += 1;
                 client.run(&format!("insert into usertable values ({records}, {fields})"))?;
             }
+            // Read-modify-write.
             _ => {
                 client.query_scalar(&format!("begin; {read} for update"))?;
                 client.run(&format!("{update}; commit"))?;

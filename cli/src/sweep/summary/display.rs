@@ -1,4 +1,8 @@
-//! Renders a sweep summary as text or JSON.
+//! Renders the summary of a sweep, which runs one scenario under many seeds, as text or JSON.
+//!
+//! A seed without failures is *undecided* if its run was truncated (stopped early) or a verdict is
+//! unknown, and *untested* if an invariant was never exercised. A *missing* seed is in the sweep's
+//! range but has no result.
 
 use std::fmt::Write as _;
 
@@ -36,9 +40,9 @@ impl SweepSummary {
             })
         };
         let metric = |(name, mut values): (String, Vec<(f64, String)>)| {
-            values.sort_by(|left, right| left.0.total_cmp(&right.0));
+            values.sort_by(|(left, _), (right, _)| left.total_cmp(right));
             let at_percentile = |percentile: usize| {
-                values.get((values.len().max(1) - 1) * percentile / 100).map(|it| it.0)
+                values.get((values.len().max(1) - 1) * percentile / 100).map(|(value, _)| *value)
             };
             (
                 name,
@@ -106,11 +110,11 @@ impl SweepSummary {
         }
         let mut constant_metrics = 0;
         for (name, mut values) in self.metrics() {
-            values.sort_by(|left, right| left.0.total_cmp(&right.0));
+            values.sort_by(|(left, _), (right, _)| left.total_cmp(right));
             let at_percentile = |percentile: usize| &values[(values.len() - 1) * percentile / 100];
-            if at_percentile(0).0 < at_percentile(100).0 {
-                let (min, median, max) =
-                    (&at_percentile(0).1, &at_percentile(50).1, &at_percentile(100).1);
+            let ((min_value, min), (_, median), (max_value, max)) =
+                (at_percentile(0), at_percentile(50), at_percentile(100));
+            if min_value < max_value {
                 let _ = writeln!(text, "  {name}: min {min}, median {median}, max {max}");
             } else {
                 constant_metrics += 1;

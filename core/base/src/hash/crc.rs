@@ -2,7 +2,7 @@
 
 use crc::{CRC_16_XMODEM, Crc};
 
-/// Table-driven, because placement analysis hashes up to a million keys.
+/// Table-driven, because comparing placement strategies hashes up to a million keys.
 static XMODEM: Crc<u16> = Crc::<u16>::new(&CRC_16_XMODEM);
 
 #[must_use]
@@ -14,11 +14,13 @@ pub fn crc16(bytes: &[u8]) -> u16 {
 mod tests {
     use super::*;
 
+    const REDIS_SLOTS: u16 = 16_384;
+
     #[test]
     fn matches_reference_vectors() {
         assert_eq!(crc16(b"123456789"), 0x31c3);
         assert_eq!(crc16(b""), 0);
-        assert_eq!(crc16(b"somekey") % 16_384, 11_058);
-        assert_eq!(crc16(b"user1000") % 16_384, 3_443);
+        assert_eq!(crc16(b"somekey") % REDIS_SLOTS, 11_058);
+        assert_eq!(crc16(b"user1000") % REDIS_SLOTS, 3_443);
     }
 }

@@ -27,12 +27,12 @@ pub fn root<B: AsRef<[u8]>>(leaves: impl IntoIterator<Item = B>) -> MerkleHash {
     // `(height, hash)` of perfect subtrees awaiting a sibling of equal height, largest first.
     let mut subtrees: Vec<(u32, MerkleHash)> = Vec::new();
     for bytes in leaves {
-        let mut tree = (0, leaf(bytes.as_ref()));
-        while let Some((height, left)) = subtrees.last().filter(|(height, _)| *height == tree.0) {
-            tree = (height + 1, node(left, &tree.1));
-            subtrees.pop();
+        let (mut height, mut hash) = (0, leaf(bytes.as_ref()));
+        while let Some((_, left)) = subtrees.pop_if(|(left_height, _)| *left_height == height) {
+            hash = node(&left, &hash);
+            height += 1;
         }
-        subtrees.push(tree);
+        subtrees.push((height, hash));
     }
     let mut trees = subtrees.into_iter().rev().map(|(_, root)| root);
     match trees.next() {

@@ -101,6 +101,7 @@ impl<S: WordSink> Hasher for WordHasher<S> {
         if !rest.is_empty() {
             let mut word = [0; 8];
             word[..rest.len()].copy_from_slice(rest);
+            // The length goes in the top byte, to tell trailing zeros from padding.
             self.0.push_word(u64::from_le_bytes(word) ^ (rest.len() as u64) << 56);
         }
     }

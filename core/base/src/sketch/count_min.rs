@@ -67,6 +67,7 @@ impl CountMin {
     }
 
     fn cell(&self, hash: u64, row: u32) -> usize {
+        // Salt the hash per row with the 64-bit golden ratio, then scale it to `0..width`.
         let bits = mix(hash.wrapping_add(u64::from(row + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15)));
         let column = (u128::from(bits) * u128::from(self.width)) >> 64;
         row as usize * self.width as usize + column as usize
@@ -80,6 +81,7 @@ mod tests {
 
     #[test]
     fn never_underestimates_and_rarely_exceeds_error_bound() {
+        // With ε = 1% and δ = 5%, at most 150 of 3,000 keys may be off by over 300 of 30,000.
         let mut sketch = CountMin::with_error_bound(10_000, 50_000);
         assert_eq!(sketch.size(), (272, 3));
         let mut rng = Rng::derive(4, 1);

@@ -21,9 +21,11 @@ pub struct SpaceSaving {
     total: u64,
     /// Indexes are stable; `heap` orders them.
     counters: Vec<HeavyHitter>,
+    /// The hash of each counter's key, parallel to `counters`.
     hashes: Vec<u64>,
     /// Binary min-heap of `(count, counter index)`.
     heap: Vec<(u64, u32)>,
+    /// Each counter's position in `heap`.
     heap_positions: Vec<u32>,
     index: CounterIndex,
 }
@@ -113,7 +115,7 @@ impl SpaceSaving {
             self.sift_up(self.heap.len() - 1);
             counter_id
         } else {
-            let counter_id = self.heap[0].1;
+            let (_, counter_id) = self.heap[0];
             let counter = &mut self.counters[counter_id as usize];
             let max_error = counter.count;
             // Reuse the allocation: evictions dominate in long-tailed streams.
@@ -208,6 +210,7 @@ mod tests {
 
     #[test]
     fn eviction_inherits_count_and_counts_are_exact_below_capacity() {
+        // The capacity is clamped to one counter.
         let mut sketch = SpaceSaving::new(0);
         for key in ["a", "b", "b"] {
             sketch.add(ring_position(key), key, 1);

@@ -126,7 +126,7 @@ impl RowReader {
 #[derive(Clone, Debug)]
 pub struct ColumnReader {
     cells: CellReader,
-    /// Zero-based column index.
+    /// Zero-based index of the selected column; `usize::MAX` until `name` is found.
     target: usize,
     /// Header to look for; cleared after the first row.
     name: Option<String>,
@@ -222,7 +222,8 @@ pub fn push_row<C: AsRef<[u8]>>(table: &mut Vec<u8>, row: impl IntoIterator<Item
         table.push(b'"');
         let start = table.len();
         table.resize(start + cell.len() * 2, 0);
-        let (.., written) = csv_core::quote(cell, &mut table[start..], b'"', b'"', true);
+        let (quote, escape, double_quotes) = (b'"', b'"', true);
+        let (.., written) = csv_core::quote(cell, &mut table[start..], quote, escape, double_quotes);
         table.truncate(start + written);
         table.push(b'"');
     }
@@ -306,10 +307,10 @@ mod tests {
 
     #[test]
     fn round_trips() {
-        let row = ["a;b;c;d;e;f\t", "caption \"a\"", "", "two\r\nlines", " c"];
+        let row = ["a;b;c;d;e;f\t", "say \"a\"", "", "two\r\nlines", " c"];
         let mut table = Vec::new();
         push_row(&mut table, row);
-        assert!(table.starts_with(b"\"a;b;c;d;e;f\t\",\"caption \"\"a\"\"\",,"));
+        assert!(table.starts_with(b"\"a;b;c;d;e;f\t\",\"say \"\"a\"\"\",,"));
         for (number, cell) in row.iter().enumerate().filter(|(_, cell)| !cell.is_empty()) {
             let found: Vec<_> = column_of(&table, &alloc::format!("{}", number + 1)).collect();
             assert_eq!(found, [cell.as_bytes()]);

@@ -22,7 +22,7 @@ use alloc::string::String;
 pub struct Diagnostic {
     /// One-based.
     pub line: u32,
-    /// Byte offset.
+    /// Byte offset from the start of the scenario text.
     pub start: u32,
     /// Exclusive byte offset.
     pub end: u32,

@@ -195,6 +195,7 @@ impl<'l, 't> Reader<'l, 't> {
             self.position += 1;
             return Ok(token.raw);
         }
+        // A value is `none`, a quantity such as `5ms`, or a factor such as `10x`.
         let at_value_or_end = next.is_none_or(|token| {
             token.raw == "none" || parse_quantity(token.raw.trim_end_matches('x')).is_some()
         });
@@ -272,7 +273,7 @@ impl<'l, 't> Reader<'l, 't> {
         }
     }
 
-    /// Reads a non-negative quantity of the given dimension, in millionths.
+    /// Reads a non-negative quantity in millionths of its base unit, such as microseconds for time.
     pub fn amount(&mut self, expected: &str, unit: Unit) -> ParseResult<u64> {
         let quantity = self.quantity(expected)?;
         if quantity.unit == unit
@@ -365,7 +366,7 @@ impl<'l, 't> Reader<'l, 't> {
         let is_number =
             |token: Token<'_>| parse_quantity(token.raw.trim_end_matches('x')).is_some();
         while let Some(token) = self.peek() {
-            // `slow` is a valid group name, and a keyword only before a factor.
+            // `slow` may name a group of nodes; it is a keyword only in `slow 10x` or `slow none`.
             let is_factor = |token: Token<'_>| is_number(token) || token.raw == "none";
             let is_slow_keyword =
                 || token.raw == "slow" && self.peek_second().is_some_and(is_factor);
@@ -393,7 +394,7 @@ impl<'l, 't> Reader<'l, 't> {
     }
 }
 
-/// Option keywords that end a list of node names.
+/// Options of network, clock, disk and node statements. Each ends a preceding list of node names.
 const NAME_TERMINATORS: [&str; 26] = [
     "none",
     "learner",

@@ -19,7 +19,8 @@ pub struct ReferenceEntry {
 }
 
 impl ReferenceSection {
-    /// The first example after the description's last colon, or else the keyword itself.
+    /// A description may end in a colon and comma-separated examples. Returns the first of them if
+    /// it contains the keyword, or else the keyword itself.
     #[must_use]
     pub fn example((keyword, description): KeywordDoc) -> &'static str {
         let examples = description.rsplit_once(": ").map_or(keyword, |(_, examples)| examples);

@@ -34,7 +34,7 @@ pub(super) struct CycleClass {
 /// Arrangement of a cycle's anti-dependencies (`rw`), including predicate ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum CycleShape {
-    /// At most one `rw`.
+    /// No constraint beyond the class's edge kinds, which allow at most one `rw`.
     Any,
     /// Several `rw`, no two adjacent.
     NonAdjacent,

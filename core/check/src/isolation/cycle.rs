@@ -2,7 +2,9 @@
 //! first. Reports one short cycle per anomaly class.
 //!
 //! The search runs over (node, path state) pairs. The path state is a small automaton that enforces
-//! the class's `CycleShape`. *Hubs* are the graph's synthetic, non-transaction nodes (see `graph`).
+//! the class's `CycleShape`, its arrangement of anti-dependencies (`rw`); `CycleShape::Any` adds no
+//! constraint. *Hubs* are synthetic nodes that stand for many-to-many dependencies between
+//! transactions. As in Elle, *process* edges are session order.
 
 use super::Anomaly;
 use super::class::{CLASSES, CycleShape, DATA_EDGES};
@@ -42,7 +44,8 @@ pub(super) fn find(
         return false;
     }
     let has_predicate_edges = graph.edges.iter().any(|edge| edge.kind == EdgeKind::PredicateRw);
-    // Real-time order subsumes session order.
+    // Search with data edges only, then with session order, then with real-time order (which
+    // subsumes it). `class.names` has one anomaly name for each; an empty name skips the search.
     let orders = [EdgeKinds::NONE, EdgeKinds::PROCESS, EdgeKinds::REALTIME];
     for (order, order_edges) in orders.into_iter().enumerate() {
         for class in &CLASSES {
@@ -182,6 +185,8 @@ impl<'g> CycleSearch<'g> {
 
     /// Whether closing the cycle with `last` gives the required shape.
     fn accepts(&self, state: u8, first: Edge, last: Edge) -> bool {
+        // Two statements of the transaction that starts the cycle: one observes a write (`last`),
+        // and one misses a write (`first`).
         let statements = last
             .statement_index()
             .zip(first.statement_index())
@@ -216,7 +221,8 @@ impl<'g> CycleSearch<'g> {
                 graph.is_hub(node).then(|| match (node, state) == (first.to, start_state) {
                     true => first.from,
                     false => {
-                        graph.edges[self.predecessor[node as usize][state as usize].0 as usize].from
+                        let (incoming_edge, _) = self.predecessor[node as usize][state as usize];
+                        graph.edges[incoming_edge as usize].from
                     }
                 });
             for edge_index in graph.out_edges(node) {

@@ -1,4 +1,5 @@
-//! Formats dependency cycles and the premises of inferred edges.
+//! Formats dependency cycles. An inferred edge also names its *premise* transaction: for `rw`, the
+//! writer of the version read; for `ww`, the reader that reveals the order of the writes.
 
 use super::graph::{Edge, EdgeKind};
 use super::history::TxnHistory;
@@ -16,7 +17,8 @@ pub(super) fn describe_cycle(history: &TxnHistory, name: &'static str, edges: &[
     let mut edges = edges.iter().peekable();
     while let Some(edge) = edges.next() {
         let mut to = edge.to;
-        // Follow hubs to the next transaction.
+        // Nodes beyond the transactions are hubs, synthetic nodes that stand for many-to-many
+        // dependencies. Follow them to the next transaction.
         while to >= txn_count {
             let Some(next_edge) = edges.next() else { break };
             to = next_edge.to;
@@ -64,7 +66,7 @@ pub(super) fn describe_cycle(history: &TxnHistory, name: &'static str, edges: &[
         dependencies.push(DependencyEdge {
             from: edge.from,
             to,
-            kind: kind,
+            kind,
             key,
             value,
             premise_txn,

@@ -3,6 +3,9 @@
 //! The engine reports which versions each statement saw and in which order versions were written,
 //! so nothing is inferred. A write that makes a row match an earlier predicate read is a predicate
 //! anti-dependency (a phantom).
+//!
+//! Edges are write-write (`ww`), write-read (`wr`) or read-write (`rw`) dependencies. The
+//! `premise_txn` of an `rw` edge is the writer of the version that was read.
 
 use super::graph::{DependencyGraph, EdgeKind, Evidence};
 use super::{
@@ -119,6 +122,7 @@ pub fn check_exact<F: Fn(Symbol, Symbol) -> bool>(
         }
     }
     checker.check_lost_updates(versions, statements);
+    // Add session-order and real-time edges if any return time is known; `OPEN` means none.
     if history.transactions.iter().any(|it| it.return_time != OPEN) {
         checker.graph.add_order_edges(&history.transactions, |index| {
             history.transactions[index].outcome == TxnOutcome::Committed
@@ -157,7 +161,7 @@ fn version_chains(
             }
             if is_final && is_committed(history, version.writer) {
                 let Version { writer, value, number, .. } = version;
-                chain.installed.push(InstalledVersion { writer: writer, value, number });
+                chain.installed.push(InstalledVersion { writer, value, number });
             }
             chain.all.push((version, is_final));
         }
@@ -320,7 +324,7 @@ impl ExactChecker<'_> {
         let uninstalled =
             version.filter(|it| past.last().is_none_or(|last| last.number != it.number));
         let uninstalled = uninstalled.map(|Version { writer, value, number, .. }| {
-            InstalledVersion { writer: writer, value, number }
+            InstalledVersion { writer, value, number }
         });
         self.add_read_edges(statement, key, (past, uninstalled, future));
     }
@@ -437,7 +441,7 @@ impl ExactChecker<'_> {
                 (writer, other, DependencyKind::ReadWrite),
                 (other, writer, DependencyKind::WriteWrite),
             ];
-            let links = edges.map(|(from, to, kind)| DependencyEdge {
+            let edges = edges.map(|(from, to, kind)| DependencyEdge {
                 from,
                 to,
                 kind,
@@ -449,7 +453,7 @@ impl ExactChecker<'_> {
                 name: "lost-update",
                 description,
                 cycle: Vec::new(),
-                edges: links.into(),
+                edges: edges.into(),
             });
         }
     }

@@ -36,6 +36,7 @@ impl EdgeKind {
 pub(super) struct EdgeKinds(u8);
 
 impl EdgeKinds {
+    /// Includes `FromHub`, so that any set built on `WW` can follow paths through hubs.
     pub(super) const WW: Self = Self(EdgeKind::Ww.bit() | EdgeKind::FromHub.bit());
     pub(super) const WR: Self = Self(EdgeKind::Wr.bit());
     pub(super) const RW: Self = Self(EdgeKind::Rw.bit());
@@ -63,7 +64,8 @@ pub(super) struct Edge {
     pub(super) value: Symbol,
     /// Index of the reading statement, or `UNKNOWN_STATEMENT`.
     statement_index: u16,
-    /// See `DependencyEdge::premise_txn`; `NO_PREMISE_TXN` if absent.
+    /// For `Rw`, the writer of the version read. For an inferred `Ww`, the transaction whose read
+    /// reveals the order. `NO_PREMISE_TXN` if there is none.
     premise_txn: u32,
 }
 
@@ -162,6 +164,7 @@ impl DependencyGraph {
                 continue;
             }
             events.push((transaction.call_time, false, txn));
+            // A return time of `OPEN` means that the transaction never returned.
             if transaction.return_time != OPEN && transaction.outcome == TxnOutcome::Committed {
                 events.push((transaction.return_time, true, txn));
                 if let Some(previous) = last_by_client.insert(transaction.client, txn) {
@@ -200,6 +203,8 @@ impl DependencyGraph {
 
     /// Counting-sorts the edges by source node.
     pub(super) fn build_index(&mut self) {
+        // Counts are stored two slots to the right. After the prefix sum, slot `n + 1` is the write
+        // cursor of node `n`, which ends at the start of node `n + 1`.
         self.edge_offsets = alloc::vec![0; self.nodes as usize + 2];
         for edge in &self.edges {
             self.edge_offsets[edge.from as usize + 2] += 1;
@@ -224,7 +229,8 @@ impl DependencyGraph {
     /// Strongly connected components with at least two transactions, smallest first.
     pub(super) fn cyclic_components(&self, kinds: EdgeKinds) -> Vec<Vec<u32>> {
         let mut components = Vec::new();
-        self.for_each_scc(kinds, false, &mut |nodes| {
+        let latest_first = false;
+        self.for_each_scc(kinds, latest_first, &mut |nodes| {
             if self.is_cyclic(nodes) {
                 components.push(nodes.to_vec());
             }
@@ -241,15 +247,17 @@ impl DependencyGraph {
     /// shallow.
     pub(super) fn has_cycle(&self, kinds: EdgeKinds) -> bool {
         let mut found = false;
-        self.for_each_scc(kinds, true, &mut |nodes| found |= self.is_cyclic(nodes));
+        let latest_first = true;
+        self.for_each_scc(kinds, latest_first, &mut |nodes| found |= self.is_cyclic(nodes));
         found
     }
 
-    /// Ranks nodes so that no edge of these kinds leads upwards. Later transactions tend to rank
-    /// lower.
+    /// Gives each node a height such that no edge of these kinds leads to a greater height. Later
+    /// transactions tend to be lower.
     pub(super) fn heights(&self, kinds: EdgeKinds) -> Vec<u32> {
         let (mut heights, mut height) = (alloc::vec![0; self.nodes as usize], 0);
-        self.for_each_scc(kinds, true, &mut |nodes| {
+        let latest_first = true;
+        self.for_each_scc(kinds, latest_first, &mut |nodes| {
             nodes.iter().for_each(|node| heights[*node as usize] = height);
             height += 1;
         });

@@ -60,7 +60,7 @@ pub struct Transaction {
     pub client: Symbol,
     /// Logical time: position among all calls and returns.
     pub call_time: u32,
-    /// Logical time at which the client learned the outcome, or `OPEN`.
+    /// Logical time at which the client learned the outcome, or `OPEN` if it never did.
     pub return_time: u32,
     pub outcome: TxnOutcome,
     /// In program order. Reads are meaningful only if the transaction committed.

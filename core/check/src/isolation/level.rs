@@ -1,4 +1,7 @@
 //! The hierarchy of isolation levels and the anomalies that each forbids.
+//!
+//! Names follow Adya (1999) and Elle. The suffixes `-process` and `-realtime` mark cycles that need
+//! a session-order or real-time edge; `-item` marks those that need no predicate read.
 
 use alloc::string::String;
 use alloc::vec::Vec;

@@ -1,4 +1,6 @@
 //! Examples of each anomaly, and a randomized comparison with brute force.
+//!
+//! Anomaly and level names follow Adya and Jepsen's Elle.
 
 use super::{IsolationReport, LEVELS, MicroOp, Transaction, TxnHistory, TxnOutcome, check};
 use crate::reader::transactions;
@@ -82,11 +84,8 @@ fn detects_each_anomaly_and_violated_level() {
     ] {
         let report = check_history(lines, is_list_append);
         assert!(anomaly_names(&report).contains(&anomaly), "{lines:?}: {report:?}");
-        assert!(
-            report.violated_levels().0.contains(&weakest),
-            "{lines:?}: {:?}",
-            report.violated_levels()
-        );
+        let (weakest_violated, _) = report.violated_levels();
+        assert!(weakest_violated.contains(&weakest), "{lines:?}: {weakest_violated:?}");
     }
     // On lists, a lost update is also reported as G2-item.
     let report = check_history(&["- ok a1:0", "- ok r1:[0] a1:1", "- ok r1:[0] a1:2"], true);
@@ -163,6 +162,7 @@ fn is_serializable(history: &TxnHistory, strict: bool) -> bool {
         }
         false
     }
+    // The state holds one list per symbol; 64 exceeds the symbol count of any test history.
     search(&transactions, 0, &mut alloc::vec![Vec::new(); 64], strict)
 }
 
@@ -228,7 +228,7 @@ fn random_history(rng: &mut Rng) -> TxnHistory {
         display_id: 99,
     });
     assert_ne!(keys[0], ABSENT);
-    TxnHistory { transactions: transactions, symbols }
+    TxnHistory { transactions, symbols }
 }
 
 #[test]
@@ -288,6 +288,8 @@ fn inferred_edges_report_premises() {
     let super::Anomaly { cycle, edges, .. } = &report.anomalies[0];
     assert_eq!(cycle[0].reasons, ["wr: T3 read T1's write of 1", "ww: T2 wrote 1 after T1"]);
     assert_eq!(cycle[1].reasons, ["order inferred from T4's read of 1"]);
+    // An anti-dependency's premises are the `wr` and `ww` edges that imply it. Their endpoints are
+    // zero-based: T1 to T3, and T1 to T2.
     let endpoints = edges[0].premises().map(|both| both.map(|it| (it.from, it.to)));
     assert_eq!((endpoints, edges[1].premises()), (Some([(0, 2), (0, 1)]), None));
     let report = check_history(&["- ok w1:1", "- ok r1:1 w1:2 w2:1", "- ok r1:1 r2:1"], false);

@@ -1,6 +1,9 @@
 //! Infers version orders and dependencies from reads, and detects the anomalies that need no cycle
 //! search, as in Elle (Kingsbury and Alvaro, 2020). A *hub* is a synthetic graph node that stands
 //! for all edges between two sets of transactions.
+//!
+//! An edge's `Evidence` is the read that proves it. Its `premise_txn` is the transaction that the
+//! proof relies on: the writer of the value read or, for a ww edge, the reader that saw the order.
 
 use super::Anomaly;
 use super::graph::{DependencyGraph, EdgeKind, Evidence};
@@ -39,6 +42,7 @@ struct Analyzer<'h> {
     history: &'h TxnHistory,
     /// Indexed by key, then sorted by value.
     writes: Vec<Vec<(Symbol, Write)>>,
+    /// Per transaction: whether it is known or inferred to have committed.
     committed: Vec<bool>,
     graph: DependencyGraph,
     anomalies: Vec<Anomaly>,
@@ -91,6 +95,7 @@ pub(super) fn infer_dependencies(history: &TxnHistory) -> InferredDependencies {
 }
 
 impl<'h> Analyzer<'h> {
+    /// Excludes inferred commits, whose reads are unknown.
     fn committed_transactions(&self) -> impl Iterator<Item = (u32, &'h Transaction)> + use<'_, 'h> {
         let transactions = (0..).zip(&self.history.transactions);
         transactions.filter(|(txn_index, it)| {
@@ -227,8 +232,8 @@ impl<'h> Analyzer<'h> {
         }
     }
 
-    /// Reports a cycle in a register's version order. `before` maps (key, writer) to the previous
-    /// version's writer.
+    /// Reports a cycle in a register's version order. `predecessors` maps (key, writer) to the
+    /// previous version's writer.
     fn check_cyclic_versions(&mut self, predecessors: &BTreeMap<(Symbol, u32), u32>) {
         let mut reached_from: BTreeMap<(Symbol, u32), u32> = BTreeMap::new();
         for &(key, start) in predecessors.keys() {
@@ -302,6 +307,7 @@ impl<'h> Analyzer<'h> {
 
     /// Reports two transactions that read the same version and both wrote the key.
     /// Each update is ((key, version read), transaction index).
+    /// A version is identified by a list's length or by the symbol of a register's value.
     fn check_lost_updates(&mut self, mut updates: Vec<((Symbol, u32), u32)>) {
         updates.sort();
         updates.dedup();
@@ -335,6 +341,7 @@ impl<'h> Analyzer<'h> {
         }
         let mut updates = Vec::new();
         for (key, reads) in reads {
+            // The longest read of a list gives its version order.
             let longest = reads.iter().copied().max_by_key(|(.., values)| values.len());
             let (witness, statement_index, order) = longest.unwrap_or_default();
             let order_evidence =
@@ -445,7 +452,8 @@ impl<'h> Analyzer<'h> {
     }
 
     fn infer_register_edges(&mut self) {
-        // Per version: its external readers, and those of them that then wrote the key.
+        // Per version (key, value): the reads that precede any write of the key by the reader, as
+        // (transaction, statement index), and the readers that then wrote the key.
         let mut readers: BTreeMap<(Symbol, Symbol), Vec<(u32, usize)>> = BTreeMap::new();
         let mut overwriters: BTreeMap<(Symbol, Symbol), Vec<u32>> = BTreeMap::new();
         let mut writers: BTreeMap<Symbol, Vec<u32>> = BTreeMap::new();

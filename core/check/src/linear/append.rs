@@ -4,6 +4,11 @@
 //! that value without the suffix. The append is then *bound*: it becomes a `Swap` between the two,
 //! and the argument repeats for the prior value. An append whose text occurs in no observed value
 //! becomes `Set(UNOBSERVED)`. All other appends remain *unbound*.
+//!
+//! A state is a value of the key, and `space` numbers the states. `Swap` is a compare-and-set
+//! between two states, and `UNOBSERVED` stands for every value that is no prefix of an observed one.
+//! `consumers` counts the completed operations that require each state. An *open* operation never
+//! returned. A *class* is a group of operations with the same effect.
 
 use super::key_history::{Effect, KeyHistory, OpenOp};
 use super::space::{StateId, UNOBSERVED};
@@ -33,7 +38,7 @@ impl AppendIndex {
                 appends.push((suffix, appender));
             }
         }
-        appends.sort_by(|left, right| (text(left.0), left.1).cmp(&(text(right.0), right.1)));
+        appends.sort_by_key(|&(suffix, appender)| (text(suffix), appender));
         let mut append_index = Self::default();
         for (index, (symbol, appender)) in (0..).zip(appends) {
             // Appending `ABSENT` is the same as appending the empty string.
@@ -78,7 +83,8 @@ impl AppendIndex {
 
     fn appenders_at(&self, index: usize) -> &[u32] {
         let end = self.texts.get(index + 1).map_or(self.appenders.len(), |(_, end)| *end as usize);
-        &self.appenders[self.texts[index].1 as usize..end]
+        let (_, start) = self.texts[index];
+        &self.appenders[start as usize..end]
     }
 }
 
@@ -157,7 +163,7 @@ impl KeyHistory {
             let mut feasible = [candidate, second].into_iter().chain(candidates);
             let mut feasible = feasible
                 .by_ref()
-                .filter(|it| self.may_be_reachable(it.1, appends, written, symbols));
+                .filter(|&(_, prefix)| self.may_be_reachable(prefix, appends, written, symbols));
             candidate = feasible.next()?;
             if feasible.next().is_some() {
                 return None;
@@ -167,7 +173,7 @@ impl KeyHistory {
         (!prefix.is_empty()).then(|| (appender as usize, self.space.prefix_state(prefix, symbols)))
     }
 
-    /// Applies the rewrites described above. Returns true if plain appends remain.
+    /// Applies the rewrites in the module documentation. Returns true if unbound appends remain.
     pub(super) fn bind_appends(&mut self, open: &mut [OpenOp], symbols: &SymbolTable) -> bool {
         let mut effects: Vec<Effect> = self.effects.clone();
         effects.extend(open.iter().map(|(_, _, effect)| *effect));
@@ -195,11 +201,13 @@ impl KeyHistory {
         let is_unbound =
             |appender: &&u32| matches!(effects[**appender as usize], Effect::Append(_));
         let max_suffix_len = appends.lengths.last().copied().unwrap_or(0);
+        // The fragments are the observed values, less the prefixes that they repeat.
         let fragments = self.space.distinct_suffixes(symbols, max_suffix_len);
         let mut unobserved = Vec::new();
         let mut any_unbound = false;
         for index in 0..appends.texts.len() {
-            let text = symbols.text(appends.texts[index].0).as_bytes();
+            let (symbol, _) = appends.texts[index];
+            let text = symbols.text(symbol).as_bytes();
             let previous_len = unobserved.len();
             unobserved.extend(appends.appenders_at(index).iter().filter(is_unbound).copied());
             let occurs = |fragment: &&[u8]| {

@@ -14,7 +14,8 @@ use alloc::vec::Vec;
 /// A linearizability violation. Operations are indexes into the history.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Violation {
-    /// A single key if that suffices; otherwise all keys connected by batches.
+    /// The keys involved: a single key if that suffices, otherwise all keys that multi-key
+    /// operations connect.
     pub keys: Vec<Symbol>,
     /// The operation whose return first makes the history non-linearizable.
     pub culprit: u32,
@@ -38,6 +39,7 @@ pub(super) struct Explainer {
     low: usize,
     high: usize,
     phase: Phase,
+    /// The probe in progress. A "partition" is a set of keys that is checked independently.
     search: Option<PartitionSearch>,
     max_memory_words: usize,
     work: u64,
@@ -142,6 +144,7 @@ impl Explainer {
     /// Returns false if it advanced the phase instead of starting a search.
     fn start_probe(&mut self, history: &History) -> bool {
         let exhausted = self.work >= MAX_WORK;
+        // A probe is a set of operations and the time at which their history is cut off.
         let probe = match &mut self.phase {
             Phase::Bisect if self.high - self.low > 1 && !exhausted => {
                 let cutoff_time = self.returns[(self.low + self.high) / 2 - 1].0;

@@ -93,7 +93,7 @@ pub(super) struct KeyHistory {
     pub(super) resets: u32,
     /// False if `producers` is incomplete and must not be used for pruning.
     pub(super) producers_known: bool,
-    /// Whether appends remain after `bind_appends`.
+    /// Whether any `Append` remains after `bind_appends` has rewritten those it can.
     has_appends: bool,
     pub(super) space: StateSpace,
 }
@@ -238,10 +238,10 @@ impl KeyHistory {
 
     /// Reduces batch steps to a simple effect where possible.
     fn compose(&mut self, sequence: Vec<BatchStep>, history: &History) -> Effect {
-        let is_write = |step: &BatchStep| !step.1.is_read_only();
+        let is_write = |(_, effect): &BatchStep| !effect.is_read_only();
         let first_write = sequence.iter().position(is_write).unwrap_or(sequence.len());
-        let precondition = |(index, step): (usize, &BatchStep)| {
-            step.1.required_state().filter(|_| step.0 || index < first_write)
+        let precondition = |(index, (is_comparison, effect)): (usize, &BatchStep)| {
+            effect.required_state().filter(|_| *is_comparison || index < first_write)
         };
         if let Some(before) = sequence.iter().enumerate().find_map(precondition) {
             return match self.apply_sequence(&sequence, before, history) {
@@ -251,10 +251,10 @@ impl KeyHistory {
             };
         }
         // After a blind write, the prior state is irrelevant.
-        let first_set = sequence.iter().position(|step| matches!(step.1, Effect::Set(_)));
+        let first_set = sequence.iter().position(|(_, effect)| matches!(effect, Effect::Set(_)));
         let only_appends =
-            |steps: &[BatchStep]| steps.iter().all(|step| matches!(step.1, Effect::Append(_)));
-        let has_comparison = sequence.iter().any(|step| step.0);
+            |steps: &[BatchStep]| steps.iter().all(|(_, effect)| matches!(effect, Effect::Append(_)));
+        let has_comparison = sequence.iter().any(|(is_comparison, _)| *is_comparison);
         if !has_comparison && first_set.is_some_and(|index| only_appends(&sequence[..index])) {
             return self
                 .apply_sequence(&sequence, UNOBSERVED, history)
@@ -303,6 +303,7 @@ impl KeyHistory {
             (Input::Cas { expected: from, .. }, Output::Mismatch) => {
                 Effect::ExpectNot(space.value_state(from, symbols))
             }
+            // A CAS that returns the value it found has failed, so that value must differ.
             (Input::Cas { expected: from, .. }, Output::Found(found)) if found == from => {
                 Effect::Impossible
             }

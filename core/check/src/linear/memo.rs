@@ -1,4 +1,4 @@
-//! Cache of visited configurations (Lowe, 2017), extended with dominance.
+//! Configurations visited by the linearizability search (Lowe, 2017), extended with dominance.
 //!
 //! A configuration is a state and the set of linearized operations. Completed operations, in call
 //! order, are encoded as a *frontier* (one past the last linearized operation) and the unlinearized
@@ -65,8 +65,8 @@ impl Memo {
         self.words.len() + 2 * self.table.len()
     }
 
-    /// Inserts a configuration unless it is dominated. `external_words` also count towards the
-    /// limit; each dominance test adds to `work`.
+    /// Inserts a configuration unless it is dominated. `external_words` is memory used outside the
+    /// memo that also counts towards the limit. Each dominance test adds one to `work`.
     pub(super) fn insert(
         &mut self,
         (frontier, state, holes): (u32, StateId, &[u32]),

@@ -12,7 +12,8 @@
 //! - A set of linearized operations is stored as a prefix minus exceptions, not a bit set (`memo`).
 //! - Open (never returned) operations with equal effects are only counted; using fewer is never
 //!   worse.
-//! - Of two equal effects, the one that was called and returned first goes first.
+//! - If two operations have equal effects and one was both called and completed earlier, it is
+//!   linearized first.
 //! - All unobserved values share one state (`space`).
 //! - An append that alone can produce a value is bound to its prior state (`append`).
 //! - A value with a single producer is current for one interval (`zone`).
@@ -138,6 +139,7 @@ pub struct LinearizabilityChecker {
     /// Number of tasks that have not had a first attempt.
     untried: usize,
     work: u64,
+    /// Number of search states (linearized operations plus model state) visited.
     configurations: u64,
     search: Option<PartitionSearch>,
     explainer: Option<Explainer>,
@@ -286,6 +288,7 @@ impl LinearizabilityChecker {
         let (history, max_memory_words) = (&self.history, self.budget.max_memory_words);
         let search = self.search.get_or_insert_with(|| {
             let (keys, operations) = task.scope(&self.partitions);
+            // `OPEN` is the largest time, so as a cutoff it keeps the whole history.
             PartitionSearch::new(history, keys, operations, OPEN, max_memory_words)
         });
         let work_before = search.work();

@@ -7,7 +7,10 @@
 //! A state is an interned tuple of per-key states. Per-key pruning stays valid, because a
 //! linearization of all keys projects onto a linearization of each.
 //!
-//! See `key_history` for *class*, *open* operation and *dead write*, and `SearchModel` for *target*.
+//! - An *open* operation has not returned; each completed operation has a *row*.
+//! - A *class* is a set of operations with the same effect.
+//! - A *dead write* stores a value that no remaining operation observes.
+//! - The *target* is the state required by the row that the search is trying to linearize.
 
 use super::key_history::{KeyHistory, OpenOp};
 use super::rows::OperationTable;
@@ -75,7 +78,7 @@ impl MultiKeyModel {
             let classes = key_history.finish(&open, history);
             let completed = key_history.rows.operations.iter().zip(&key_history.rows.classes);
             entries.extend(completed.map(|(op_index, class)| (*op_index, key, *class)));
-            entries.extend(open.iter().zip(classes).map(|(open, class)| (open.0, key, class)));
+            entries.extend(open.iter().zip(classes).map(|((op_index, ..), class)| (*op_index, key, class)));
             key_models.push(SingleKeyModel::new(key_history));
         }
         entries.sort();
@@ -85,7 +88,7 @@ impl MultiKeyModel {
             Vec<(u32, u32)>,
             Vec<KeyEffects>,
         ) = Default::default();
-        for op_entries in entries.chunk_by(|left, right| left.0 == right.0) {
+        for op_entries in entries.chunk_by(|(left_op, ..), (right_op, ..)| left_op == right_op) {
             let (op_index, ..) = op_entries[0];
             let operation = &history.operations[op_index as usize];
             let op_effects = op_entries.iter().map(|(_, key, class)| (*key, *class)).collect();
@@ -221,6 +224,7 @@ impl SearchModel for MultiKeyModel {
             let (key_model, next) =
                 (&mut self.key_models[*key as usize], &mut self.next_states[*key as usize]);
             let after = key_model.step(*next, *class, history)?;
+            // Prune a write if some other value must be written and read before this one.
             if !key_model.is_read_only(*class) && !key_model.may_begin(after) {
                 return None;
             }

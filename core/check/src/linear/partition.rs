@@ -1,4 +1,6 @@
-//! Splits a history into independently checkable partitions.
+//! Splits a history into partitions whose linearizability can be checked independently.
+//!
+//! A *batch* is one atomic operation on several keys. A `Symbol` is an interned key.
 
 use super::Verdict;
 use crate::history::{History, Output};
@@ -24,7 +26,8 @@ pub(super) enum Task {
     WholePartition {
         partition: usize,
     },
-    /// The projection of a multi-key partition onto one key: a necessary condition.
+    /// The projection of a multi-key partition onto one key. If the projection is not
+    /// linearizable, neither is the partition.
     KeyProjection {
         partition: usize,
         key: Symbol,

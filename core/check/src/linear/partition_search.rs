@@ -1,4 +1,5 @@
-//! Dispatches between single-key and multi-key searches.
+//! Searches one partition of a history for a linearization. A partition is a single key, or a set
+//! of keys connected by multi-key operations.
 
 use super::key_history::KeyHistory;
 use super::multi_key::MultiKeyModel;

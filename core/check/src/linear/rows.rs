@@ -1,4 +1,4 @@
-//! Columnar storage of the operations in a search.
+//! Columnar storage of the operations in a linearizability search.
 
 use crate::history::OPEN;
 use alloc::vec::Vec;
@@ -6,8 +6,10 @@ use alloc::vec::Vec;
 /// Open (never returned) operations with the same effect, in call order.
 #[derive(Clone, Debug, Default)]
 pub(super) struct OpenGroup {
+    /// Identifies the shared effect; see `OperationTable::classes`.
     pub(super) class: u32,
     pub(super) call_times: Vec<u32>,
+    /// Indexes into the history.
     pub(super) operations: Vec<u32>,
 }
 
@@ -20,7 +22,7 @@ pub(super) struct OperationTable {
     pub(super) classes: Vec<u32>,
     /// Indexes into the history.
     pub(super) operations: Vec<u32>,
-    /// Suffix minima of `return_times`.
+    /// Suffix minima of `return_times`, followed by `OPEN`, which is later than any time.
     pub(super) earliest_return: Vec<u32>,
     pub(super) groups: Vec<OpenGroup>,
 }
@@ -37,8 +39,9 @@ impl OperationTable {
         self.operations.push(operation);
     }
 
-    /// Assigns classes. `effects` lists the rows, then the open operations, for which `open` yields
-    /// (history index, call time). Returns each class's effect and each open operation's class.
+    /// Assigns classes. `effects` has one element per row, followed by one per open operation.
+    /// `open` yields the history index and call time of each open operation. Returns each class's
+    /// effect and each open operation's class.
     pub(super) fn classify<E: Ord + Clone>(
         &mut self,
         effects: Vec<E>,
@@ -56,6 +59,7 @@ impl OperationTable {
             classes[index as usize] = effects.len() as u32 - 1;
         }
         let open_classes = classes.split_off(count);
+        // Each class's index in `groups`, or `u32::MAX` if it has no group yet.
         let mut group_of = alloc::vec![u32::MAX; effects.len()];
         for ((operation, call_time), class) in open.zip(&open_classes) {
             let group = &mut group_of[*class as usize];

@@ -3,6 +3,10 @@
 //!
 //! - A *row* is a completed operation, numbered in call order. *Open* operations never returned;
 //!   those with the same effect form a *group*.
+//! - A *class* is the set of all operations, completed or open, with the same effect.
+//! - The *frontier* is the row after the last linearized one. *Holes* are the unlinearized rows
+//!   before it.
+//! - A *dead write* writes only values that no remaining operation observes.
 //! - A *move* linearizes one row, or the next operation of one group.
 //! - A *configuration* is a state and the set of linearized operations (see `memo`).
 //! - The *target* is the state required by the unlinearized row that returns first.
@@ -44,7 +48,7 @@ pub(super) struct Lookahead {
     pub(super) reaches_target: bool,
 }
 
-/// State transitions and pruning rules. A class is a set of operations with the same effect.
+/// State transitions and pruning rules.
 pub(super) trait SearchModel {
     fn rows(&self) -> &OperationTable;
     fn key_count(&self) -> usize;
@@ -56,7 +60,8 @@ pub(super) trait SearchModel {
     fn read_matches(&self, row: u32, state: StateId) -> bool;
     /// The successor state, or `None` if the class is illegal.
     fn step(&mut self, state: StateId, class: u32, history: &History) -> Option<StateId>;
-    /// Returns `None` if the move is illegal or violates a zone constraint (see `zone`).
+    /// Returns `None` if the move is illegal, or writes a value while real-time order requires
+    /// another value to be written first (see `zone`).
     fn lookahead(&mut self, state: StateId, class: u32, history: &History) -> Option<Lookahead>;
     /// Targets the state that `row` requires.
     fn set_target(&mut self, row: u32, state: StateId);
@@ -365,12 +370,12 @@ impl<S: SearchModel> Search<S> {
             if self.model.is_read_only(class) {
                 continue;
             }
-            let class_seen = &mut self.class_seen[class as usize];
+            let (seen_round, seen_return_time) = self.class_seen[class as usize];
             // Of two equal effects, the one that was called and returned first goes first.
-            if class_seen.0 == self.round && class_seen.1 <= return_time {
+            if seen_round == self.round && seen_return_time <= return_time {
                 continue;
             }
-            *class_seen = (self.round, return_time);
+            self.class_seen[class as usize] = (self.round, return_time);
             self.model.add_candidate(class);
             // A key's dead writes are linearized together, so one represents all.
             if let DeadWrite::SingleKey(key) = self.model.dead_write(class)
@@ -398,7 +403,8 @@ impl<S: SearchModel> Search<S> {
             }
             self.model.add_candidate(class);
             // Prefer a completed operation with the same effect. An open dead write never helps.
-            if self.class_seen[class as usize].0 == self.round
+            let (seen_round, _) = self.class_seen[class as usize];
+            if seen_round == self.round
                 || self.model.dead_write(class) != DeadWrite::No
             {
                 continue;

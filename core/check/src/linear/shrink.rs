@@ -9,6 +9,8 @@
 //!
 //! A *negative read* is a failed comparison: it observes only that a value is not present. The
 //! *culprit* is the operation whose return, at `cutoff_time`, makes the history non-linearizable.
+//! An *extension* of a value results from appending to it. An *open* operation has not returned.
+//! Operations are identified by their index in `History::operations`.
 
 use crate::history::{Access, History, Input, OPEN, Operation, Output};
 use crate::symbol::{ABSENT, Symbol};
@@ -16,7 +18,7 @@ use alloc::vec::Vec;
 
 #[derive(Clone, Debug)]
 pub(super) struct Shrinker {
-    /// Sorted.
+    /// The keys being checked, sorted.
     keys: Vec<Symbol>,
     remaining: Vec<u32>,
     culprit: u32,
@@ -103,8 +105,8 @@ impl Shrinker {
         let collect_accesses = |index: u32, accesses: &mut Vec<TimedAccess>| {
             let operation = self.truncate(&history.operations[index as usize]);
             let is_checked_key = |access: &Access| self.keys.binary_search(&access.key).is_ok();
-            let times = (operation.call_time, operation.return_time);
-            let timed = |access| TimedAccess { access, call_time: times.0, return_time: times.1 };
+            let (call_time, return_time) = (operation.call_time, operation.return_time);
+            let timed = |access| TimedAccess { access, call_time, return_time };
             accesses.extend(history.accesses_of(&operation).filter(is_checked_key).map(timed));
         };
         let mut retained: Vec<TimedAccess> = Vec::new();
@@ -162,6 +164,7 @@ impl TimedAccess {
         let later_overwrites = same_key()
             .filter(|other| other.call_time > self.return_time && overwrites(&other.access));
         let value = written_value(&self.access);
+        // An overwrite hides this write only if a later write can supply the same value.
         let rewritten = value.is_some()
             && same_key().any(|other| {
                 other.call_time > self.call_time && written_value(&other.access) == value
@@ -214,6 +217,7 @@ fn may_affect(write: &Access, other: &Access, history: &History) -> bool {
         return text(observed).contains(text(suffix));
     }
     let Some(written_value) = written_value(write) else { return true };
+    // Appends can turn a missing key into any value, and a value into any extension of it.
     written_value == observed
         || written_value == ABSENT
         || observed != ABSENT && text(observed).starts_with(text(written_value))

@@ -1,7 +1,11 @@
-//! The search model for one key, with the counters used for pruning.
+//! The model of one key in the linearizability search, with the counters used for pruning.
 //!
 //! A *class* is a set of operations with the same effect. A state's *consumers* are legal only in
 //! that state; its *producers* may result in it.
+//!
+//! A *row* is an operation's index in the `OperationTable`. The state `UNOBSERVED` stands for all
+//! values that no operation observes. A *zone* is the interval in which a value with a single
+//! producer is current; zones cannot overlap.
 
 use super::key_history::{Effect, KeyHistory};
 use super::rows::OperationTable;
@@ -25,6 +29,7 @@ pub(super) struct SingleKeyModel {
     zones: Zones,
     /// The state required by the next operation to return.
     target: Option<StateId>,
+    /// False if `target` is known to be neither the current state nor produced by any candidate.
     target_reachable: bool,
 }
 
@@ -50,7 +55,7 @@ impl SingleKeyModel {
         self.key_history.class_effects[class as usize]
     }
 
-    /// See `Zones::may_begin`.
+    /// Whether the key may enter `state` now, because no other zone has to come first.
     pub(super) fn may_begin(&self, state: StateId) -> bool {
         self.zones.may_begin(state)
     }
@@ -129,14 +134,15 @@ impl SearchModel for SingleKeyModel {
     }
 
     fn dead_write(&self, class: u32) -> DeadWrite {
-        if self.is_dead_write(class) { DeadWrite::SingleKey(0) } else { DeadWrite::No }
+        let key_index = 0;
+        if self.is_dead_write(class) { DeadWrite::SingleKey(key_index) } else { DeadWrite::No }
     }
 
     fn overwrites(&self, class: u32) -> bool {
         matches!(self.effect(class), Effect::Set(_))
     }
 
-    fn is_masked_by(&self, class: u32, _: u32) -> bool {
+    fn is_masked_by(&self, class: u32, _overwriter: u32) -> bool {
         self.is_dead_write(class)
     }
 

@@ -3,6 +3,9 @@
 //! A value is *observed* if a read returned it or a CAS compared with it. A state is a prefix of an
 //! observed value, `MISSING` or `UNOBSERVED`. Merging all other values is exact: they match no
 //! read, and no append can change that.
+//!
+//! These states serve the linearizability search. A history with version-conditional writes uses
+//! *versioned* states instead: pairs of version and value, which are never merged.
 
 use crate::symbol::{ABSENT, Symbol, SymbolTable};
 use alloc::vec::Vec;
@@ -24,11 +27,12 @@ const BLOCK_BYTES: usize = 16;
 pub(super) struct StateSpace {
     /// Sorted by text.
     observed: Vec<Symbol>,
-    /// Per state: (first observed value with the prefix, prefix length), or (version, value).
+    /// Indexed by `StateId`. A prefix state is (index of the first `observed` value with the prefix,
+    /// prefix length); a versioned state is (version, value symbol).
     states: Vec<(u32, u32)>,
     /// Open-addressing index of `states`; 0 marks a free slot.
     table: Vec<u32>,
-    /// Open-addressing table of (state, suffix, result + 1).
+    /// Open-addressing table of (state, suffix symbol, resulting state + 1); 0 marks a free slot.
     append_cache: Vec<(u32, u32, u32)>,
     append_cache_len: usize,
 }
@@ -70,8 +74,8 @@ impl StateSpace {
         symbols.text(*self.observed.get(value_index as usize)?).get(..len as usize)
     }
 
-    /// Each observed value without the prefix it shares with its predecessor, except for at least
-    /// `overlap` bytes.
+    /// Each observed value without the prefix that it shares with its predecessor. At least the
+    /// last `overlap` bytes of that prefix are kept.
     pub(super) fn distinct_suffixes<'a>(
         &self,
         symbols: &'a SymbolTable,
@@ -93,7 +97,7 @@ impl StateSpace {
         self.intern((version, value.0))
     }
 
-    /// Valid only for states returned by `version`.
+    /// Valid only for versioned states.
     pub(super) fn version_of(&self, state: StateId) -> u32 {
         self.states[state as usize].0
     }
@@ -126,7 +130,7 @@ impl StateSpace {
         to
     }
 
-    /// The state for the first `len` bytes of `observed[first]` followed by `suffix`.
+    /// The state for the first `len` bytes of `observed[value_index]` followed by `suffix`.
     fn extend_prefix(
         &mut self,
         value_index: u32,

@@ -1,4 +1,7 @@
 //! Compares verdicts and explanations with brute force on small random histories.
+//!
+//! `OPEN` is the return time of an operation that never returned; as a cutoff, it selects the whole
+//! history. A violation's *culprit* is the operation whose return first breaks linearizability.
 
 use super::*;
 use crate::model::replay;
@@ -86,6 +89,7 @@ impl HistoryGenerator {
                         output: Output::Unknown,
                         call_time: time,
                         return_time: OPEN,
+                        // There are no trace events or input lines to refer to.
                         call_ref: time,
                         return_ref: time,
                     });
@@ -236,6 +240,7 @@ fn compare_with<M: Model>(
 fn run_checker(history: &Rc<History>, model_kind: ModelKind) -> LinearizabilityChecker {
     let checker = LinearizabilityChecker::new(history.clone(), model_kind, Budget::default());
     let mut checker = checker.expect("model should support all operations");
+    // Small work increments exercise suspending and resuming the search.
     while !checker.advance(7) {}
     checker
 }
@@ -346,16 +351,16 @@ fn keys_are_checked_independently() {
         loss_percent: 5,
     };
     let mut history = generator.history(60, 4);
-    let keys = ["p", "q", "r"].map(|key| history.symbols.intern(key));
+    let [written_value, second_key, _] = ["p", "q", "r"].map(|text| history.symbols.intern(text));
     // Add a linearizable register history on a second key.
     let register_history =
         HistoryGenerator { model_kind: ModelKind::Register, ..generator }.history(9, 3);
     let (first_key_op_count, clients) =
         (history.operations.len() as u32, history.clients.len() as u32);
     for operation in &register_history.operations {
-        let symbol = |symbol: Symbol| if symbol == ABSENT { symbol } else { keys[0] };
+        let symbol = |symbol: Symbol| if symbol == ABSENT { symbol } else { written_value };
         let input = match operation.input {
-            Input::Put(_) => Input::Put(keys[0]),
+            Input::Put(_) => Input::Put(written_value),
             input => input,
         };
         let output = match operation.output {
@@ -365,7 +370,7 @@ fn keys_are_checked_independently() {
         let (call_time, return_time) =
             (operation.call_time + 1_000, operation.return_time.saturating_add(1_000));
         let client = operation.client + clients;
-        let key = keys[1];
+        let key = second_key;
         history.operations.push(Operation {
             client,
             key,
@@ -380,6 +385,7 @@ fn keys_are_checked_independently() {
     let checker = run_checker(&history, ModelKind::Store);
     assert_eq!(checker.verdict(), Some(Verdict::Linearizable));
     assert_eq!(checker.partitions().len(), 2);
+    // Partitions are sorted by size, so the second key's comes first.
     assert!(checker.partitions()[0].operations.iter().all(|index| *index >= first_key_op_count));
 }
 

@@ -5,6 +5,9 @@
 //! earliest return and lasts at least until the latest call. Zones cannot overlap: if two fit in
 //! neither order, the history is not linearizable, and no zone may begin while a pending one must
 //! precede it.
+//!
+//! A *state* is an interned value of the key, and its *consumers* are the operations that require
+//! it. `KeyHistory` has a *row* per completed operation; those with equal effects share a *class*.
 
 use super::key_history::KeyHistory;
 use super::space::StateId;
@@ -44,6 +47,7 @@ impl Zones {
                 include(state, call_time, return_time);
             }
         }
+        // Groups hold the operations that never returned; `OPEN` is an infinite return time.
         for group in &key_history.rows.groups {
             for state in key_history.produces(group.class) {
                 group.call_times.iter().for_each(|call_time| include(*state, *call_time, OPEN));
@@ -89,8 +93,10 @@ impl Zones {
             let preceding_count = self.intervals.partition_point(|(other, _)| other < max_call);
             preceding_count.checked_sub(1).is_some_and(|last| {
                 let (latest, second_latest) = latest_calls[last];
-                let other = if latest.1 == index { second_latest } else { latest };
-                other.1 != NONE && other.0 > *min_return
+                let (_, latest_zone) = latest;
+                let (other_call, other_zone) =
+                    if latest_zone == index { second_latest } else { latest };
+                other_zone != NONE && other_call > *min_return
             })
         })
     }
@@ -111,7 +117,10 @@ impl Zones {
         };
         let (_, max_call) = self.intervals[*index as usize];
         let other = self.pending().find(|other| other != index);
-        other.is_none_or(|other| self.intervals[other as usize].0 > max_call)
+        other.is_none_or(|other| {
+            let (other_min_return, _) = self.intervals[other as usize];
+            other_min_return > max_call
+        })
     }
 
     /// Pending zones, by earliest return.
@@ -131,6 +140,9 @@ impl Zones {
 mod tests {
     use super::*;
     use crate::{HistoryRecorder, Input, OPEN, Output};
+
+    const SEQUENTIAL: bool = false;
+    const CONCURRENT: bool = true;
 
     /// Builds zones from `(verb, value)` puts (`p`) and gets (`g`).
     fn zones(ops: &[(char, &str)], concurrent: bool) -> Zones {
@@ -160,16 +172,16 @@ mod tests {
     #[test]
     fn stale_read_is_a_zone_conflict() {
         let ops = [('p', "1"), ('p', "2"), ('g', "2"), ('g', "1")];
-        assert!(zones(&ops, false).has_conflict());
-        assert!(!zones(&ops, true).has_conflict());
-        assert!(!zones(&ops[..3], false).has_conflict());
+        assert!(zones(&ops, SEQUENTIAL).has_conflict());
+        assert!(!zones(&ops, CONCURRENT).has_conflict());
+        assert!(!zones(&ops[..3], SEQUENTIAL).has_conflict());
         let rewritten = [('p', "1"), ('p', "2"), ('g', "2"), ('p', "1"), ('g', "1")];
-        assert!(!zones(&rewritten, false).has_conflict(), "a value with two producers may recur");
+        assert!(!zones(&rewritten, SEQUENTIAL).has_conflict(), "a value with two producers may recur");
     }
 
     #[test]
     fn zone_waits_for_earlier_zones() {
-        let mut zones = zones(&[('p', "1"), ('g', "1"), ('p', "2"), ('g', "2")], false);
+        let mut zones = zones(&[('p', "1"), ('g', "1"), ('p', "2"), ('g', "2")], SEQUENTIAL);
         let state = |index: u32| zones.zone_of.iter().position(|zone| *zone == index);
         let [first_state, second_state] =
             [0, 1].map(|index| state(index).expect("zone should have a state") as StateId);

@@ -1,4 +1,6 @@
 //! Converts Jepsen events (process, type, function, value) into calls and returns.
+//!
+//! A `Form` is a parsed EDN or JSON value.
 
 use super::form::Form;
 use super::{ALL_KEYS, DEFAULT_KEY, Format};
@@ -25,6 +27,7 @@ pub(super) enum EventType {
     Invoke,
     Ok,
     Fail,
+    /// The operation's outcome is unknown.
     Info,
 }
 
@@ -35,7 +38,10 @@ pub(super) enum Function {
     Append,
     Delete,
     Cas,
+    /// An Elle transaction. Its operations are recorded as one opaque value under the placeholder
+    /// key `ALL_KEYS`.
     Transaction,
+    /// An atomic group of operations, each recorded with its own key.
     Batch,
 }
 
@@ -213,6 +219,7 @@ impl<'f> JepsenEvent<'f> {
         if let Some(key) = self.key {
             return (intern(key, recorder), self.value);
         }
+        // For `cas`, a flat pair is `[from to]`; only `[key [from to]]` has a key.
         if let Form::List(pair) = self.value
             && let [key, value] = pair.as_slice()
             && (self.function != Function::Cas || matches!(value, Form::List(_)))

@@ -253,6 +253,7 @@ impl<'t> FormParser<'t> {
         let start = self.offset;
         while let Some(ch) = self.peek() {
             let is_delimiter = match ch {
+                // Fast path for the most common characters.
                 '0'..='9' | 'a'..='z' => false,
                 ',' | '[' | ']' | '(' | ')' | '{' | '}' | '"' | ';' => true,
                 ':' => self.is_json,
@@ -274,6 +275,7 @@ impl<'t> FormParser<'t> {
     fn skip_trivia(&mut self) {
         while let Some(ch) = self.peek() {
             match ch {
+                // Fast path for the most common characters.
                 '0'..='9' | '"' | '[' | ']' => return,
                 '\n' => self.line += 1,
                 ',' => {}

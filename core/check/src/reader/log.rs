@@ -37,7 +37,9 @@ fn parse_line(line: &str, recorder: &mut HistoryRecorder, line_number: u32) -> R
     if process.parse::<u64>().is_err() {
         return Err(format!("expected a process number, found `{process}`"));
     }
-    let mut forms = FormParser::new(fields.next().unwrap_or_default(), false);
+    // The remaining fields are EDN values, which Clojure calls forms.
+    let is_json = false;
+    let mut forms = FormParser::new(fields.next().unwrap_or_default(), is_json);
     let mut next_field = |expected: &str| {
         forms
             .next_value()
@@ -48,6 +50,7 @@ fn parse_line(line: &str, recorder: &mut HistoryRecorder, line_number: u32) -> R
         (next_field("an event type")?, next_field("an operation")?, next_field("a value")?);
     let kind = EventType::parse(kind.text().unwrap_or_default())?;
     let function = Function::parse(function.text().unwrap_or_default())?;
+    // This format has no keys: all operations act on a single register.
     let key = Form::Atom(super::DEFAULT_KEY.into());
     let event =
         JepsenEvent { process, kind, function, key: Some(&key), value: &value, has_error: false };

@@ -113,7 +113,8 @@ impl Format {
             HistoryParseError { line, message: String::from("input is not valid UTF-8") }
         })?;
         let text = text.strip_prefix('\u{feff}').unwrap_or(text);
-        let mut recorder = HistoryRecorder::new((self == Self::PorcupineKv).then_some(""));
+        let initial_value = (self == Self::PorcupineKv).then_some("");
+        let mut recorder = HistoryRecorder::new(initial_value);
         let last_line = match self {
             Self::Etcd => log::read(text, &mut recorder)?,
             _ => self.read_forms(text, &mut recorder)?,
@@ -126,12 +127,15 @@ impl Format {
         Ok(history)
     }
 
+    /// Records the event in each *form*, which is one parsed EDN or JSON value. Returns the number
+    /// of the last line.
     fn read_forms(
         self,
         text: &str,
         recorder: &mut HistoryRecorder,
     ) -> Result<u32, HistoryParseError> {
-        let mut forms = FormParser::new(text, matches!(self, Self::Jepsen | Self::Elle));
+        let is_json = matches!(self, Self::Jepsen | Self::Elle);
+        let mut forms = FormParser::new(text, is_json);
         while let Some((line, form)) = forms.next()? {
             let event = event::JepsenEvent::from_form(&form, self)
                 .map_err(|message| HistoryParseError { line, message })?;

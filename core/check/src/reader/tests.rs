@@ -20,6 +20,8 @@ INFO  jepsen.util - 2\t:fail\t:read\t:timed-out
 #[test]
 fn parses_jepsen_log() {
     let history = Format::Etcd.read(LOG.as_bytes()).expect("log should parse");
+    // `return_time` is the position among all calls and returns, or `OPEN` if the outcome is
+    // unknown. `call_ref` and `return_ref` are line numbers in `LOG`.
     let outputs: Vec<(Output, u32, u32, u32)> = history
         .operations
         .iter()
@@ -97,6 +99,7 @@ fn a_batch_is_one_operation_of_several_accesses() {
     assert_eq!(history.format_operation(1), "delete x failed");
     let (call, rest) = text.split_once('\n').expect("input should have several lines");
     let mismatched_return = rest.replacen("\"y\"", "\"z\"", 1);
+    // Malformed batches, each with the line of its error.
     for (text, line) in [
         ([call, "\n", &mismatched_return].concat(), 2),
         ([call, "\n", &mismatched_return.replacen("[\"get\", \"x\", 1]", "", 1)].concat(), 2),

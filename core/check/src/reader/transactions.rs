@@ -1,4 +1,6 @@
 //! Parses Elle's list-append and read-write register histories.
+//!
+//! A `Form` is a parsed JSON or EDN value. A transaction's return time is `OPEN` until it completes.
 
 use super::HistoryParseError;
 use super::event::EventType;
@@ -19,7 +21,8 @@ pub fn transactions(bytes: &[u8], is_list_append: bool) -> Result<TxnHistory, Hi
     let text = core::str::from_utf8(bytes)
         .map_err(|_| error(1, String::from("input is not valid UTF-8")))?;
     let text = text.strip_prefix('\u{feff}').unwrap_or(text);
-    let mut forms = FormParser::new(text, text.contains("\"type\""));
+    let is_json = text.contains("\"type\"");
+    let mut forms = FormParser::new(text, is_json);
     let mut history = TxnHistory::default();
     let mut pending: BTreeMap<String, usize> = BTreeMap::new();
     let mut time = 0;
@@ -49,14 +52,14 @@ pub fn transactions(bytes: &[u8], is_list_append: bool) -> Result<TxnHistory, Hi
             let accesses = accesses(&mut history.symbols)?;
             let client = history.symbols.intern(process);
             let (call_time, return_time, outcome) = (time, OPEN, TxnOutcome::Unknown);
-            let index = index as u32 + 1;
+            let display_id = index as u32 + 1;
             history.transactions.push(Transaction {
                 client,
                 call_time,
                 return_time,
                 outcome,
                 accesses,
-                display_id: index,
+                display_id,
             });
             continue;
         }

@@ -1,4 +1,8 @@
 //! Compares the linearizability checker with brute force on small multi-key histories.
+//!
+//! An *open* operation never returned and has the return time `OPEN`; as a cutoff, `OPEN` selects
+//! the whole history. A violation's *culprit* is the operation whose return first breaks
+//! linearizability. A *partition* is a set of keys that the checker treats together.
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -26,6 +30,7 @@ fn step(
     let mut next = state.clone();
     for access in history.accesses_of(operation).filter(|access| keys.contains(&access.key)) {
         let value_in = |state: &KeyStates| state.get(&access.key).cloned().flatten();
+        // Within a batch, a CAS compares with `before`; reads and appends see `current`.
         let (before, current) = (value_in(state), value_in(&next));
         let resolve = |symbol: Symbol| text(history, symbol);
         let written = match (access.input, access.output) {
@@ -169,7 +174,7 @@ impl HistoryGenerator {
                     Some((self.history.operations.len() - 1, Progress::Called))
                 }
                 None => None,
-                // The request is lost.
+                // Requests are lost at a quarter of the rate of responses.
                 Some((_, Progress::Called)) if self.rng.below(400) < self.loss_percent => None,
                 Some((op_index, Progress::Called)) => self.execute(op_index),
                 Some((op_index, Progress::PartlyApplied { applied_count })) => {
@@ -498,7 +503,8 @@ fn assert_violation(history: &History, violation: &Violation, operations: &[u32]
 
 #[test]
 fn multi_key_histories_match_brute_force() {
-    let rounds = scale::count(5_000, 50_000);
+    let (quick_rounds, full_rounds) = (5_000, 50_000);
+    let rounds = scale::count(quick_rounds, full_rounds);
     let mut counts = Coverage::default();
     for seed in 0..rounds {
         let history = Rc::new(HistoryGenerator::new(seed).run());

@@ -27,6 +27,7 @@ fn clock_steps() -> impl Strategy<Value = Vec<i64>> {
 }
 
 proptest! {
+    // 64 cases in a quick test run, 400 in a full one.
     #![proptest_config(ProptestConfig::with_cases(scale::count(64, 400) as u32))]
 
     #[test]
@@ -114,6 +115,7 @@ proptest! {
         prop_assert!(candidates.iter().all(|it| it.id == u128::from(number)));
     }
 
+    /// `LeafPages` models the leaf level of a B-tree index on the IDs.
     #[test]
     fn leaves_hold_every_key_once(capacity in 0..12_usize, keys in prop::collection::vec(0..500_u128, 0..600)) {
         let (mut leaves, mut expected) = (LeafPages::new(capacity), BTreeSet::new());

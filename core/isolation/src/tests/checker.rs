@@ -1,4 +1,7 @@
 //! Cross-checks the isolation checker against an exhaustive search for a serial order.
+//!
+//! A level is a database's implementation of isolation. A model, named by a string, is a
+//! specification that the checker knows; `report.allows(model)` means that the run satisfies it.
 
 use super::{RandomRun, has_serial_order, random_run, random_run_with_bugs};
 use crate::{
@@ -13,8 +16,9 @@ use shardlab_check::isolation::{
 };
 use shardlab_check::{ABSENT, OPEN, Symbol, SymbolTable};
 
-/// In PostgreSQL a re-inserted key is a new row: waiters on the old row miss it, and a transaction
-/// that still sees the old row may insert it.
+/// Whether a key is deleted (written as `None`) and then re-inserted. Such a run may be anomalous
+/// in PostgreSQL, where a re-inserted key is a new row: waiters on the old row miss it, and a
+/// transaction that still sees the old row may insert it.
 fn reinserts_deleted_key(run: &RandomRun) -> bool {
     let mut deleted = Vec::new();
     run.accesses.iter().any(|access| match access.kind {
@@ -70,7 +74,7 @@ pub(super) fn check_run(run: &RandomRun) -> IsolationReport {
         }
     }
     let resolve =
-        |symbol: Symbol| interned.iter().find(|entry| entry.0 == symbol).map_or(0, |entry| entry.1);
+        |symbol: Symbol| interned.iter().find(|(known, _)| *known == symbol).map_or(0, |(_, number)| *number);
     let matches = |filter: Filter| {
         move |key: Symbol, value: Symbol| match value {
             ABSENT => filter.covers_key(resolve(key)),
@@ -197,6 +201,7 @@ fn reused_timestamp_is_caught() {
         engine.set_bugs(bugs);
         engine.enable_access_log();
         let (initial_versions, level) = (engine.versions(), IsolationLevel::CockroachSerializable);
+        // Write skew: both transactions read both rows, and each updates a different one.
         let (first, second) = (engine.begin(level), engine.begin(level));
         for id in [first, second] {
             engine.execute(id, Statement::Read(Filter::All));
@@ -284,6 +289,7 @@ fn ssi_aborts_all_anomalies_with_few_false_positives() {
 }
 
 fn assert_guarantees(levels: &[Guarantee]) {
+    // The two counts are for quick and full test runs.
     let rounds = shardlab_test_scale::count(1_000, 4_000) as u32;
     for (level, guarantee, serializable) in levels.iter().copied() {
         let mut rng = Rng::derive(15, 16);
@@ -300,6 +306,7 @@ fn assert_guarantees(levels: &[Guarantee]) {
                 run.rows,
                 run.accesses
             );
+            // Levels that abort on a statement error, like PostgreSQL, are excused on re-inserts.
             assert!(
                 report.allows(guarantee)
                     || !level.survives_statement_error() && reinserts_deleted_key(&run),

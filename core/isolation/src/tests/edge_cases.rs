@@ -1,4 +1,8 @@
 //! Cases Hermitage omits: failed statements, locking reads, mixed levels and long runs.
+//!
+//! Scripted schedules start with the rows 1=10 and 2=20, and `lock` is SELECT FOR UPDATE. Each step
+//! yields one outcome. `blocked` means that it waits, and a later `T2:ok` is its result on
+//! resuming; `locked` means that it failed on a lock instead of waiting.
 
 use super::checker::check_run;
 use super::{ROWS, RandomRun, Schedule, random_statement};
@@ -106,6 +110,7 @@ fn long_run(levels: &[IsolationLevel], seed: u64) -> RandomRun {
     let (initial_versions, mut committed, mut txn_count) = (engine.versions(), Vec::new(), 0);
     let (mut sessions, mut waiting) = ([None; 4], Vec::new());
     for round in 0..150 {
+        // Odd seeds also feed wall-clock time into the engine's timestamps.
         if seed % 2 == 1 {
             engine.observe(Timestamp::from_wall_micros(round / 4));
         }
@@ -118,6 +123,7 @@ fn long_run(levels: &[IsolationLevel], seed: u64) -> RandomRun {
                 ReadOnlyMode::Deferrable,
                 ReadOnlyMode::AsOf(Timestamp(engine.gc_watermark.max(1))),
             ];
+            // Three in fifteen transactions are read-only.
             match modes.get(rng.below(15) as usize) {
                 Some(mode) => engine
                     .begin_read_only(level, *mode)
@@ -180,8 +186,10 @@ fn long_run(levels: &[IsolationLevel], seed: u64) -> RandomRun {
 
 #[test]
 fn long_runs_satisfy_weakest_level() {
-    let runs = shardlab_test_scale::count(8, 100);
+    let (quick_runs, full_runs) = (8, 100);
+    let runs = shardlab_test_scale::count(quick_runs, full_runs);
     let mut violations = Vec::new();
+    // Each case mixes some levels in one run, and names the guarantee that the mix must keep.
     for (levels, guarantee) in [
         (&[IsolationLevel::Serializable][..], "serializable"),
         (&[IsolationLevel::LockingSerializable], "serializable"),

@@ -1,5 +1,8 @@
-//! Differential test of garbage collection and the fast path. Locking levels are excluded: they
-//! lock tombstones, so collection changes which statements wait.
+//! Differential test of garbage collection and the fast path for uncontended point operations.
+//! `engines[0]` is the reference, which uses neither; `engines[1]` uses both.
+//!
+//! Lock-based isolation levels are excluded: they lock tombstones, so collection changes which
+//! statements wait.
 
 use super::random_statement;
 use crate::{Engine, IsolationLevel, StatementStatus, TransactionId};
@@ -38,7 +41,8 @@ fn gc_and_fast_path_preserve_results() {
         let (mut retained, mut collected) = ([0, 0], 0);
         for _ in 0..60 {
             let mut engines = [Engine::new(ROWS), Engine::new(ROWS)];
-            // The reference engine never prunes, and its access log disables the fast path.
+            // The reference engine never prunes finished transactions, and its access log disables
+            // the fast path.
             engines[0].prune_threshold = usize::MAX;
             engines[0].enable_access_log();
             let begin = |engines: &mut [Engine; 2]| engines.each_mut().map(|it| it.begin(level))[0];

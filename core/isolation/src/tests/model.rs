@@ -11,6 +11,7 @@ use shardlab_base::Rng;
 const KEY_COUNT: u64 = 200;
 const ABORT_PROBABILITY_PPM: u32 = 200_000;
 
+/// The expected result of a read. `versions` is in commit order, with `None` for a delete.
 fn model_read(
     versions: &[(Timestamp, Key, Option<Value>)],
     read_ts: Timestamp,
@@ -31,6 +32,7 @@ fn historical_reads_match_model() {
     let (mut collected, mut too_old, mut compared) = (0, 0, 0);
     for seed in 0..12 {
         let mut rng = Rng::derive(seed, 20);
+        // Every fifth key starts absent, so that it can be inserted.
         let rows = (0..KEY_COUNT as Key).filter(|key| key % 5 > 0).map(|key| (key, key));
         let mut engine = Engine::new(rows.clone());
         let mut versions: Vec<_> =
@@ -42,7 +44,9 @@ fn historical_reads_match_model() {
                 engine.observe(Timestamp::from_wall_micros(step + rng.below(20)));
             }
             let (key, value) = (rng.below(KEY_COUNT) as Key, rng.below(50) as Value);
-            let exists = versions.iter().rfind(|it| it.1 == key).is_some_and(|it| it.2.is_some());
+            let latest = versions.iter().rfind(|(_, written_key, _)| *written_key == key);
+            let exists = latest.is_some_and(|(_, _, latest_value)| latest_value.is_some());
+            // Seeds 0 to 3 never delete; the others delete in a fifth of the writes to a row.
             let (statement, new_value) = match exists {
                 false => (Statement::Insert(key, value), Some(value)),
                 true if seed > 3 && value < 10 => (Statement::Delete(Filter::Key(key)), None),
@@ -73,9 +77,10 @@ fn historical_reads_match_model() {
                 engine.abort(writer);
             } else {
                 engine.commit(writer);
-                assert!(versions.last().is_some_and(|last| last.0 < engine.now()));
+                assert!(versions.last().is_some_and(|(commit_ts, ..)| *commit_ts < engine.now()));
                 versions.push((engine.now(), key, new_value));
             }
+            // Randomly collect garbage, close the oldest reader, or open one at a recent commit.
             match rng.below(8) {
                 0 => collected += engine.collect_garbage(),
                 1 | 2 if !readers.is_empty() => engine.abort(readers.remove(0).0),

@@ -1,5 +1,9 @@
 //! Scripted and randomized tests of deadlock prevention, read-only transactions, hybrid timestamps
 //! and conflict reports.
+//!
+//! Schedules start from the rows `1=10` and `2=20`. `update 1=12` sets key 1, `update 2+5` adds to
+//! key 2, and `read *` reads all rows. Each step has one outcome; an extra `T2:ok` means that T2's
+//! blocked statement resumed and succeeded.
 
 use super::{ROWS, Schedule, TxnHistory, has_serial_order, random_statement};
 use crate::statement::read_filter;
@@ -49,6 +53,7 @@ fn a_safe_snapshot_is_not_tracked_and_a_deferrable_reader_waits_for_one() {
     let run = |steps| Schedule::run(IsolationLevel::Serializable, steps);
     assert_eq!(run("T1 begin-read-only; T1 read *; T1 read 1").engine.tracked_reads(), 0);
     assert_eq!(run("T1 read *; T1 read 1").engine.tracked_reads(), 2);
+    // Skip the outcomes of the four setup steps.
     let outcomes = |steps| run(steps).outcomes[4..].join(" ");
     assert_eq!(
         outcomes(
@@ -100,6 +105,7 @@ fn run(level: IsolationLevel, deadlock_policy: DeadlockPolicy, seed: u64) -> u32
         if client.ended || client.is_blocked {
             continue;
         }
+        // Odd seeds use hybrid timestamps, by feeding the engine wall-clock readings.
         if seed % 2 == 1 {
             engine.observe(Timestamp::from_wall_micros(timestamps.len() as u64 + rng.below(4)));
         }
@@ -110,6 +116,7 @@ fn run(level: IsolationLevel, deadlock_policy: DeadlockPolicy, seed: u64) -> u32
                 ReadOnlyMode::Deferrable,
                 ReadOnlyMode::AsOf(timestamps[timestamps.len() / 2]),
             ];
+            // One transaction in three is read-only.
             client.mode = modes.get(rng.below(9) as usize).copied();
             match client.mode {
                 Some(mode) => engine
@@ -123,6 +130,7 @@ fn run(level: IsolationLevel, deadlock_policy: DeadlockPolicy, seed: u64) -> u32
             engine.commit(id)
         } else {
             let candidate = random_statement(&mut rng);
+            // A read-only transaction reads the rows that the random statement would touch.
             let statement =
                 client.mode.and(read_filter(candidate)).map_or(candidate, Statement::Read);
             client.statements.push(statement);
@@ -161,7 +169,8 @@ fn run(level: IsolationLevel, deadlock_policy: DeadlockPolicy, seed: u64) -> u32
                     .iter()
                     .filter(|it| read_filter(**it).is_some_and(|it| it.covers_key(report.key)))
                     .count();
-                // A gap lock covers keys that its statement did not ask for.
+                // Both statements must cover the key, except at the lock-based levels (those that
+                // survive statement errors), where a gap lock covers keys that were not asked for.
                 assert!(
                     covering == 2 || covering == 1 && level.survives_statement_error(),
                     "{level:?} {seed}: {report:?}"

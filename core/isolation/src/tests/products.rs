@@ -1,6 +1,16 @@
 //! Hermitage's published results for products other than PostgreSQL.
 //!
-//! The parent module explains the anomaly names and the schedule notation.
+//! The anomalies are Adya's G0 to G2, observed transaction vanishes (OTV), predicate-many-preceders
+//! (PMP) and lost update (P4).
+//!
+//! Every schedule starts from the rows `1=10` and `2=20`. A statement selects rows by key, by value
+//! (`value:20`, `multiple-of:3`) or all of them (`*`). In an update, `=` sets the value and `+` adds
+//! to it.
+//!
+//! Each step has one outcome, such as the rows that it read. An extra outcome like `T2:ok` is that
+//! of T2's `blocked` statement when it resumes. A statement fails with `conflict` on a concurrent
+//! update, with `locked` instead of waiting for a lock, and with `aborted` after an earlier failure;
+//! the commit of a failed transaction yields `rolled-back`.
 
 use super::Schedule;
 use crate::IsolationLevel;

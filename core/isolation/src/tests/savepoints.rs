@@ -9,6 +9,8 @@ use shardlab_base::Rng;
 
 #[test]
 fn savepoints_work_as_in_postgresql() {
+    // The table starts as 1=10, 2=20. Each step yields one outcome. `T2:ok` is an additional
+    // outcome: that of T2's blocked statement when it resumes.
     for (name, steps, expected) in [
         (
             "ROLLBACK TO undoes later writes",
@@ -153,6 +155,7 @@ fn random_run(level: IsolationLevel, rng: &mut Rng) -> (bool, u32) {
             break;
         };
         remaining[index] -= 1;
+        // A transaction's last step is its commit.
         if remaining[index] == 0 {
             if engine.commit(txns[index])
                 == StatementStatus::Done(StatementOutput::Ended { committed: true })

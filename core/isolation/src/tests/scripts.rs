@@ -1,10 +1,13 @@
 //! Ports of toyDB's MVCC test scripts and TinyKV's transaction tests, under their original names.
-//! See `Schedule` for the notation.
+//!
+//! Each case is `name: steps => one outcome per step` and starts from the rows `1=10` and `2=20`.
+//! `update 1=11` sets row 1, `update 1+-5` adds -5 to it, and `*` means all rows. `begin-as-of 2`
+//! reads the state after two commits. The outcome `T2:ok` is that of T2's resumed statement.
 //!
 //! toyDB aborts the second writer of a row immediately, like Memgraph's snapshot level. 21 of its
-//! 24 scripts are ported here; key encoding is tested in `store/mvcc`, and `resume` and
+//! 24 scripts are ported here; `storage::mvcc` tests key encoding, and `resume` and
 //! `unversioned` have no counterpart. TinyKV's timestamped gets and scans are also tested in
-//! `store/mvcc`. Its lock expiry and resolution tests apply only to cross-shard commits.
+//! `storage::mvcc`. Its lock expiry and resolution tests apply only to cross-shard commits.
 
 use super::Schedule;
 use crate::IsolationLevel;

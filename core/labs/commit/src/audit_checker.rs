@@ -1,5 +1,7 @@
 //! Black-box audit checker, which uses only the order of client-visible events and no timestamps.
 //!
+//! An audit is a read-only transaction that sums the account balances on all shards.
+//!
 //! An audit is fractured if its sum differs from the bank's total, or if it and the previous audit
 //! each saw a write that the other missed. It is stale if a shard reports fewer writes than clients
 //! had observed when it began.
@@ -17,17 +19,18 @@ use alloc::vec::Vec;
 /// Per-shard vectors are ordered by shard index.
 #[derive(Clone, Debug, Default)]
 pub(super) struct AuditChecker {
+    /// Number of commits on each shard that were acknowledged to clients.
     acked_commits: Vec<u64>,
     /// Lower bound on each shard's write count.
     min_writes: Vec<u64>,
-    /// By client: the index of each shard in its transfer, and that shard's initial `min_writes`.
+    /// For each client's latest transfer: its shard indexes, each with `min_writes` at its start.
     transfers: BTreeMap<u32, Vec<(usize, u64)>>,
-    /// By auditor.
+    /// For each auditing client: `min_writes` when its current audit began.
     min_writes_at_start: BTreeMap<u32, Vec<u64>>,
     previous_audit: Option<Rc<AuditResult>>,
-    /// Coverage: audits that ended after some transfer began. `audits_after_commit` counts those
-    /// that began after one committed.
+    /// Number of audits that ended after some transfer began. Shows that the check was exercised.
     pub(super) audits_after_begin: u64,
+    /// Number of audits that began after some transfer committed.
     pub(super) audits_after_commit: u64,
     pub(super) fractured: FirstViolation,
     pub(super) stale: FirstViolation,

@@ -18,6 +18,9 @@ use shardlab_base::{Duration, NodeId, Time};
 /// Minimum and maximum pause between an auditor's audits.
 const AUDIT_INTERVAL_MICROS: (u64, u64) = (5_000, 50_000);
 
+/// An uncertainty limit or uncertain commit timestamp that means there is none.
+const NO_UNCERTAINTY: u64 = 0;
+
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct AuditResult {
     pub subtotals: Vec<Subtotal>,
@@ -44,6 +47,7 @@ pub(super) struct Auditor {
 impl Clients {
     /// Runs a scripted audit on an idle auditor outside the background workload.
     pub(super) fn start_manual_audit(&mut self, ctx: Ctx<'_, '_>) {
+        // Background auditors have the IDs below `config.auditors`.
         let mut auditor_id = self.config.auditors;
         while self.auditors.get(&auditor_id).is_some_and(|it| it.started_at.is_some()) {
             auditor_id += 1;
@@ -82,14 +86,15 @@ impl Clients {
                         ctx,
                     );
                 }
-                (TimestampSource::Oracle, None) => (LATEST, 0),
+                // Without snapshot reads, each shard returns its current state.
+                (TimestampSource::Oracle, None) => (LATEST, NO_UNCERTAINTY),
                 // This clock may lag by `max_offset` while the writer's leads by `max_offset`.
                 (TimestampSource::Hybrid(max_offset), _) => (
                     timestamp_at(ctx.wall),
                     timestamp_at(ctx.wall + max_offset + max_offset + Duration(1)),
                 ),
                 (TimestampSource::CommitWait(max_offset), _) => {
-                    (timestamp_at(ctx.wall + max_offset), 0)
+                    (timestamp_at(ctx.wall + max_offset), NO_UNCERTAINTY)
                 }
             };
         self.send_audit_reads(audit, &[read_ts], uncertainty_limit, ctx);
@@ -109,7 +114,7 @@ impl Clients {
         ctx: Ctx<'_, '_>,
     ) {
         if self.active_auditor(audit).is_some_and(|it| it.shard_reads.is_empty()) {
-            self.send_audit_reads(audit, read_ts, 0, ctx);
+            self.send_audit_reads(audit, read_ts, NO_UNCERTAINTY, ctx);
         }
     }
 
@@ -152,13 +157,13 @@ impl Clients {
         let (Some(subtotals), Some(started_at)) = (subtotals, auditor.started_at) else { return };
         match subtotals.iter().map(|subtotal| subtotal.uncertain_ts).max() {
             None => {}
-            Some(0) => {
+            Some(NO_UNCERTAINTY) => {
                 let audit = Rc::new(AuditResult { subtotals, latency: ctx.now.since(started_at) });
                 self.end_audit(query.audit, BankEventKind::AuditCompleted(audit), ctx);
             }
             Some(newest) => {
                 ctx.trace(BankEvent::without_cost(query.audit, BankEventKind::AuditRestarted));
-                self.send_audit_reads(query.audit, &[newest], 0, ctx);
+                self.send_audit_reads(query.audit, &[newest], NO_UNCERTAINTY, ctx);
             }
         }
     }
@@ -168,6 +173,7 @@ impl Clients {
         auditor.started_at = None;
         ctx.trace(BankEvent::without_cost(audit, kind));
         ctx.cancel_timer(Timer::Audit { auditor_id: audit.client });
+        // Only background auditors repeat.
         if audit.client < self.config.auditors {
             Self::schedule_next_audit(audit.client, ctx);
         }

@@ -1,4 +1,7 @@
 //! Builds a bank cluster (shards, coordinator, oracle and clients) from a scenario.
+//!
+//! The oracle issues timestamps. The shared account (ID 0, which scenarios call account 1) is
+//! divided among all shards by the escrow and counter protocols, and is otherwise on the first.
 
 use super::bugs::Bug;
 use super::clients;
@@ -107,6 +110,7 @@ pub(crate) const INFO: LabInfo = LabInfo {
     plural: "banks",
     max_clusters: 12,
     holds_keys: false,
+    // The generic key-value clients do not apply; a bank runs its own on the node `c`.
     has_clients: false,
     supports_join: false,
     named_nodes: &["coordinator", "oracle", "c"],
@@ -288,6 +292,7 @@ impl RequestHooks for Spec {}
 impl InspectionHooks for Spec {
     fn leader_term(process: &Process) -> Option<u32> {
         let Process::Replica(member) = process else { return None };
+        // With several Raft groups, this hook reports the number of groups that the node leads.
         member.leader.as_ref().map(|_| 1)
     }
 }

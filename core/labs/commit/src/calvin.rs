@@ -4,6 +4,10 @@
 //! Each debited shard broadcasts whether it has the funds, and every participant derives the
 //! outcome. This is a read result, not a vote, and needs no sync: replaying the same order after a
 //! crash reproduces it.
+//!
+//! A *leg* is a debit or credit of one account, and a *branch* is one shard's part of a transfer.
+//! Under Calvin, `state.max_timestamp` is the sequence number of the last transfer queued here.
+//! `state.outcomes` maps a finished transfer to its commit timestamp, or to `None` if it aborted.
 
 use super::message::{AttemptId, BankEventKind, Message, Timer, Transfer, TransferOutcome};
 use super::node::{BankNode, Ctx};
@@ -39,6 +43,7 @@ impl BankNode {
     pub(super) fn enqueue(&mut self, sequenced: Rc<SequencedTransfer>, ctx: Ctx<'_, '_>) {
         let txn = sequenced.transfer.txn;
         if let Some(outcome) = self.state.outcomes.get(&txn).copied() {
+            // Hold back the acknowledgment until the outcome is durable.
             ctx.fence();
             return self.send(
                 sequenced.sequencer,
@@ -64,6 +69,7 @@ impl BankNode {
         ctx: Ctx<'_, '_>,
     ) {
         if let Some(active) = self.active.get(&txn) {
+            // This node is the transfer's sequencer, which reports the outcome to the client.
             self.read_results.entry(txn).or_default().insert(from, has_funds);
             if let Some(commit) = self.calvin_outcome(&active.transfer, ctx.id) {
                 self.report_outcome(txn, commit, ctx);
@@ -135,7 +141,8 @@ impl BankNode {
     ) -> Option<bool> {
         let (txn, this_node) = (sequenced.transfer.txn, ctx.id);
         if !self.state.prepared.contains_key(&txn) {
-            let participants = self.split_by_shard(&sequenced.transfer, None, 0);
+            let (decider, start_ts) = (None, 0);
+            let participants = self.split_by_shard(&sequenced.transfer, decider, start_ts);
             let branch =
                 participants.into_iter().find(|participant| participant.shard == this_node)?.branch;
             let has_funds = match self.rejection_reason(&branch) {

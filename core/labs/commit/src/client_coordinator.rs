@@ -12,6 +12,7 @@ use shardlab_base::machine::{Context, Input};
 impl Clients {
     pub(super) fn start_local_coordinator(&mut self, state: &DurableState, ctx: Ctx<'_, '_>) {
         if self.config.coordinator == Some(ctx.id) {
+            // A coordinator's incarnation is its boot time.
             self.incarnations.insert(ctx.id, ctx.now);
             self.local_coordinator
                 .insert(BankNode::new(&self.config.settings, state, ctx.now))
@@ -19,7 +20,8 @@ impl Clients {
         }
     }
 
-    /// Forwards an input to the local coordinator, unless it is addressed to a client or auditor.
+    /// Forwards an input to the local coordinator. Requests, client timers and read timestamps
+    /// (which are for the auditors that sum all accounts) are not forwarded.
     pub(super) fn step_local_coordinator(&mut self, input: &Input<Process>, ctx: Ctx<'_, '_>) {
         let Some(node) = &mut self.local_coordinator else { return };
         let input = match input.clone() {
@@ -28,6 +30,7 @@ impl Clients {
                 ..
             } => return,
             Input::Message { from, message } => {
+                // The router notes the sender as its group's leader and returns the group's address.
                 Input::Message { from: self.router.observe_sender(from), message }
             }
             local_input @ (Input::Timer(Timer::CoordinatorTimeout(_)) | Input::WriteFailed(_)) => {

@@ -1,5 +1,9 @@
 //! Closed-loop clients that issue transfers and retry transient aborts with jittered exponential
 //! backoff.
+//!
+//! A transfer moves money between bank accounts, and each of its legs debits or credits one account.
+//! An auditor sums all balances. An account starts on shard `account % shards`, and a migration is
+//! a special transfer that moves it to another shard.
 
 use super::auditors::Auditor;
 use super::escrow::SHARED_ACCOUNT;
@@ -30,6 +34,7 @@ pub struct ClientsConfig {
     pub auditors: u32,
     /// The oracle or sequencer that timestamps audits.
     pub timestamp_source: Option<NodeId>,
+    /// Whether every background transfer debits `SHARED_ACCOUNT`.
     pub debit_shared_account: bool,
     pub accounts: u32,
     pub shards_per_txn: u32,
@@ -66,6 +71,7 @@ pub struct Clients {
     pub(super) config: Rc<ClientsConfig>,
     pub(super) auditors: BTreeMap<u32, Auditor>,
     pub(super) router: LeaderRouter,
+    /// The coordinator on this node, if clients coordinate their own transfers.
     pub(super) local_coordinator: Option<BankNode>,
     by_id: BTreeMap<u32, Client>,
     /// Shard index of each account known to have migrated.
@@ -115,7 +121,7 @@ impl Clients {
     pub(super) fn on_request(&mut self, request: &Request, ctx: Ctx<'_, '_>) {
         match request {
             Request::Transfer(legs) => {
-                // Each command takes an idle manual client, so commands can overlap.
+                // Each command takes an idle scripted client, so commands can overlap.
                 let mut client_id = if migration::migration_target(legs).is_some() {
                     AttemptId::FIRST_MIGRATION_CLIENT
                 } else {
@@ -151,7 +157,7 @@ impl Clients {
             Timer::ClientTimeout { client_id } => {
                 self.finish(client_id, TransferOutcome::Unknown, ctx);
             }
-            Timer::Audit { auditor_id: client_id } => self.on_audit_timer(client_id, ctx),
+            Timer::Audit { auditor_id } => self.on_audit_timer(auditor_id, ctx),
             Timer::NextTransfer { .. } | Timer::CoordinatorTimeout(_) | Timer::InDoubt(_) => {}
             Timer::WakeWaiters | Timer::Gossip | Timer::Raft(_) => {}
         }
@@ -239,6 +245,7 @@ impl Clients {
             Message::Timestamp { txn: audit, timestamp, purpose: TimestampPurpose::Read } => {
                 self.on_audit_timestamp(audit, &[timestamp], ctx);
             }
+            // Under Calvin, an audit reads each shard at a position in that shard's sequence.
             Message::ReadPositions(audit, positions) => {
                 self.on_audit_timestamp(audit, &positions, ctx);
             }
@@ -283,7 +290,7 @@ impl Clients {
             let max_backoff_micros =
                 BASE_BACKOFF_MICROS << client.retries.min(MAX_BACKOFF_DOUBLINGS);
             client.retries += 1;
-            // Keeps a manual client reserved during backoff.
+            // Keeps a scripted client reserved during backoff.
             client.is_waiting = client.is_manual;
             let pause = Duration(ctx.rng.below(max_backoff_micros + 1));
             ctx.set_timer(Timer::Retry { client_id }, pause);

@@ -2,10 +2,10 @@
 //! Spanner's commit wait (Corbett et al., 2012).
 //!
 //! Without an oracle, each vote carries a timestamp above every read and write its shard has seen,
-//! and the commit takes the maximum. Invariant: no transfer commits below a served read, whatever
-//! the skew. The clock bound is needed only for recency, that is, for a read to see all commits
-//! that completed before it began. Hybrid clocks charge readers for that (`auditors.rs`); commit
-//! wait charges writers.
+//! and the commit takes the maximum. Invariant: no bank transfer commits with a timestamp below
+//! that of a served read, whatever the skew. The clock bound is needed only for recency, that is,
+//! for a read to see all commits that completed before it began. To ensure that, hybrid clocks
+//! restart reads (see `auditors.rs`), whereas commit wait delays writers.
 //!
 //! Spanner overlaps the wait with logging the decision. Here the wait comes first, so recovery need
 //! not repeat it.
@@ -68,6 +68,7 @@ impl BankNode {
                 _ => self.hybrid_now(ctx.wall),
             }
         });
+        // If the transaction moves an account off this shard, the vote carries its balance.
         let vote = match (self.state.migrated_balance(txn), timestamp) {
             (Some(balance), _) => {
                 Message::MigrationVote { txn, balance, min_commit_ts: timestamp.unwrap_or(0) }
@@ -84,6 +85,7 @@ impl BankNode {
     pub(super) fn assign_commit_timestamp(&mut self, txn: AttemptId, ctx: Ctx<'_, '_>) {
         let latest = match self.settings.clock {
             TimestampSource::Oracle if self.settings.oracle.is_none() => {
+                // The protocol uses no timestamps.
                 return self.commit(txn, 0, ctx);
             }
             TimestampSource::Oracle => {

@@ -9,6 +9,7 @@ use shardlab_base::text::reader::{ParseResult, Reader};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum BankCommand {
+    /// A transfer. Each leg debits or credits one account.
     Pay(Rc<[Leg]>),
     /// Migrates an account to another shard.
     Relocate {
@@ -19,11 +20,13 @@ pub enum BankCommand {
     Resolve {
         commit: bool,
     },
+    /// Reads and sums the balances of all accounts.
     Audit,
 }
 
 const MAX_AMOUNT: u64 = 1_000_000;
 
+/// Parses a one-based account number into a zero-based index.
 fn parse_account(reader: &mut Reader<'_, '_>) -> ParseResult<u32> {
     Ok(reader.count("an account number", 1, super::spec::MAX_ACCOUNTS)? as u32 - 1)
 }
@@ -89,6 +92,7 @@ pub fn parse(
     if keyword == "audit" {
         return Ok((Vec::new(), BankCommand::Audit));
     }
+    // The remaining keyword is `resolve`.
     let shard = reader.word("a shard name")?;
     let commit = match reader.word("`commit` or `abort`")? {
         "commit" => true,

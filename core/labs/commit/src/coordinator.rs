@@ -1,4 +1,7 @@
-//! The coordinator's volatile state for a transfer.
+//! The coordinator's volatile state for a transfer of money between accounts.
+//!
+//! All commit protocols share these types. "Primary" and "secondaries" are Percolator's terms: the
+//! primary lock decides the outcome.
 
 use super::message::{Transfer, TransferOutcome, TxnBranch};
 use alloc::rc::Rc;
@@ -9,6 +12,7 @@ use shardlab_base::NodeId;
 #[derive(Clone, Debug)]
 pub struct Participant {
     pub shard: NodeId,
+    /// This shard's part of the transfer.
     pub branch: Rc<TxnBranch>,
     /// Whether the shard has voted yes or, under Calvin, acknowledged the transfer.
     pub has_confirmed: bool,
@@ -36,7 +40,7 @@ pub enum CoordinatorPhase {
     /// The client already has its response.
     AwaitingAcks,
     CommittingPrimary,
-    /// Reached only with `Bug::PrimaryLast`.
+    /// Reached only with the planted bug `Bug::PrimaryLast`.
     CommittingSecondaries,
     /// Running a saga step. If the saga was recovered, later steps may already have run.
     Executing {

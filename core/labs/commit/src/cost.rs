@@ -1,4 +1,6 @@
-//! Measured cost per transfer, compared with each protocol's theoretical cost.
+//! Measured cost per bank transfer, compared with each commit protocol's theoretical cost.
+//!
+//! A transfer is a transaction whose legs each debit or credit one account.
 
 use super::Process;
 use super::ledger::GlobalLedger;
@@ -19,6 +21,8 @@ pub const SPANNER_LATENCIES: [(u32, [u64; 2]); 5] = [
     (25, [35_500, 100_400]),
 ];
 
+const P99_PER_MILLE: u64 = 990;
+
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct TransferCost {
     /// The cluster name, or the protocol if unnamed.
@@ -34,9 +38,9 @@ pub struct TransferCost {
     pub latencies: [Duration; 2],
 }
 
-/// Expected messages and forced writes for `n` participants, including `debited_shards` (`None` if
-/// that varies). An oracle timestamp costs two messages; a coordinator on a shard saves the
-/// messages to that shard.
+/// Expected messages and forced writes, as (formula, value), for `n` participants. `debited_shards`
+/// is how many of them are debited, or `None` if that varies. Asking the timestamp oracle costs two
+/// messages; a coordinator on a shard saves the messages to that shard.
 fn formulas(spec: &Spec, n: u32, debited_shards: Option<u32>) -> Option<[(&'static str, u32); 2]> {
     let (uses_oracle, first_shard_coordinates) = (spec.has_oracle(), spec.first_shard_coordinates);
     let (two_writes_each, one_write_each) = (("2n + 1", 2 * n + 1), ("n + 1", n + 1));
@@ -72,8 +76,9 @@ impl TransferCost {
         let settings = GlobalLedger::from_cluster(&view.cluster)?.settings;
         let participant_counts =
             metrics.timelines.iter().map(|it| settings.shards_of(&it.transfer.legs).len() as u32);
-        let shards = (participant_counts.clone().min()?, participant_counts.max()?);
-        let is_uniform = shards.0 == shards.1 && !metrics.has_migrations();
+        let min_shards = participant_counts.clone().min()?;
+        let max_shards = participant_counts.max()?;
+        let is_uniform = min_shards == max_shards && !metrics.has_migrations();
         let mut debited_shards = metrics
             .timelines
             .iter()
@@ -85,11 +90,11 @@ impl TransferCost {
             .unwrap_or(spec.protocol.keyword());
         Some(Self {
             name: name.into(),
-            shards,
+            shards: (min_shards, max_shards),
             counts: [metrics.messages, metrics.forced_writes]
                 .map(|total| Number::ratio(fraction_millionths(total, metrics.committed()))),
-            formulas: formulas(spec, shards.0, debited_shards).filter(|_| is_uniform),
-            latencies: [metrics.latency.mean(), metrics.latency.quantile(990)],
+            formulas: formulas(spec, min_shards, debited_shards).filter(|_| is_uniform),
+            latencies: [metrics.latency.mean(), metrics.latency.quantile(P99_PER_MILLE)],
         })
     }
 }

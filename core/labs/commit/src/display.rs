@@ -1,4 +1,7 @@
 //! Human-readable descriptions of messages, timers and trace events.
+//!
+//! A *leg* is a debit or credit of one account, a *branch* is one shard's part of a transfer, and
+//! an *audit* sums all accounts. Accounts, clients and shards are displayed one-based.
 
 use super::message::{AttemptId, BankEventKind, Leg, TimestampPurpose, TransferOutcome};
 use super::migration::AccountLocation;
@@ -14,6 +17,7 @@ use shardlab_raft as raft;
 #[must_use]
 pub fn txn_name(txn: AttemptId) -> String {
     let noun = if txn.is_migration() { "migration" } else { "transfer" };
+    // Migration clients have their own ID range, and are also numbered from 1.
     format!("{noun} {}.{}", txn.client % AttemptId::FIRST_MIGRATION_CLIENT + 1, txn.attempt)
 }
 
@@ -78,6 +82,7 @@ fn prepare_request(branch_legs: &[Leg]) -> String {
             format!("prepare to receive account {} with balance {delta}", account + 1)
         }
         [leg] if leg.destination().is_some() => format!("prepare to migrate {}", legs(branch_legs)),
+        // An outgoing leg without a destination leaves the account on its current shard.
         [Leg { account, location: AccountLocation::Outgoing { .. }, .. }] => {
             format!("verify the location of account {}", account + 1)
         }
@@ -301,6 +306,7 @@ pub fn marker(event: &BankEvent) -> TimelineMarker {
         BankEventKind::InDoubt
         | BankEventKind::Compensated { .. }
         | BankEventKind::HeuristicDecision { .. } => TimelineMarker::WithNode,
+        // Mark failovers, but not the initial election.
         BankEventKind::BecameLeader(ref takeover) if takeover.term > 1 => TimelineMarker::WithNode,
         BankEventKind::NothingToResolve => TimelineMarker::Rejected,
         _ => TimelineMarker::Hidden,

@@ -1,11 +1,11 @@
 //! Coordination-free withdrawals. Every shard holds a share of account 1 and credits its local
 //! accounts from it in one write.
 //!
-//! Shards gossip grow-only counters, which tolerate loss and duplication. Under `counters`, a shard
-//! pays while it believes that the global balance suffices, so the account can be overdrawn. Under
-//! `escrow`, it pays only from its own share and grants part of it to shards that run low: a
-//! bounded counter (Balegas et al., 2015). A withdrawal may then fail although other shards have
-//! funds.
+//! Shards gossip grow-only counters, which tolerate loss and duplication. In the `counters`
+//! protocol, a shard pays while it believes that the global balance suffices, so the account can be
+//! overdrawn. In the `escrow` protocol, it pays only from its own share and grants part of it to
+//! shards that run low: a bounded counter (Balegas et al., 2015). A withdrawal may then fail
+//! although other shards have funds.
 
 use super::message::{AttemptId, BankEventKind, Message, Timer, Transfer, TransferOutcome};
 use super::node::{BankNode, Ctx};
@@ -72,6 +72,7 @@ impl BankNode {
         }
         self.log_forced(WalRecord::Withdrawn(transfer.clone()), ctx);
         self.respond(from, txn, TransferOutcome::Committed, ctx);
+        // The debit and the credit are on the same shard, so its net balance change is zero.
         self.emit(
             txn,
             BankEventKind::Applied { delta: 0, min_balance: self.state.min_balance(&[credit]) },
@@ -94,6 +95,7 @@ impl BankNode {
 
     pub(super) fn gossip(&mut self, ctx: Ctx<'_, '_>) {
         self.schedule_gossip(ctx);
+        // Send only durable counters: the fence holds messages until in-flight writes complete.
         ctx.fence();
         for shard in &*self.settings.shards.clone() {
             if *shard != ctx.id {

@@ -1,5 +1,6 @@
-//! Runs a shard, coordinator or oracle as a Raft group. The leader hosts the `BankNode`, with the
-//! Raft log as its WAL.
+//! Runs a shard, coordinator or timestamp oracle as a Raft group. The leader hosts the `BankNode`,
+//! which implements the commit protocols, with the Raft log as its WAL. A group is addressed by the
+//! node ID of its first replica (`BankSettings::group`).
 //!
 //! Effects that follow a record are deferred until it commits. A fence (a wait for earlier writes)
 //! becomes an empty entry, so a deposed leader cannot answer from stale state, for example with a
@@ -146,6 +147,7 @@ impl GroupMember {
         }
         self.apply_committed(ctx);
         let is_follower = self.replica.node().leader().is_some_and(|leader| leader != ctx.id);
+        // A leader handles the buffered messages. On a follower, `step_leader` discards them.
         if self.leader.is_some() || is_follower {
             for input in core::mem::take(&mut self.buffered_inputs) {
                 self.step_leader(Some(input), ctx);
@@ -180,6 +182,7 @@ impl GroupMember {
     }
 
     fn take_over(&mut self, term: Term, ctx: Ctx<'_, '_>) {
+        // Incarnations have the type `Time`, but here they count terms, starting at zero.
         let (group, incarnation) =
             (self.settings.group(ctx.id), Time(term.0.saturating_sub(1).into()));
         let state = self.replica.state();
@@ -189,6 +192,7 @@ impl GroupMember {
             AttemptId::NONE,
             BankEventKind::BecameLeader(Rc::new(takeover)),
         ));
+        // Announce every leader except the initial one: the first replica in the first term.
         if (ctx.id, incarnation) != (group, Time::ZERO) {
             let others = self.settings.groups.iter().filter(|it| !it.contains(&group)).flatten();
             for node in others.chain([&self.settings.client_node]) {

@@ -1,4 +1,8 @@
 //! UI views of a bank's accounts and nodes.
+//!
+//! A bank is a cluster of the atomic commit lab: shards hold accounts, and transfers move money
+//! between them. An audit reads and sums all balances. Under the escrow and counter protocols, one
+//! *shared account* is split across all shards.
 
 use super::clock::TimestampSource;
 use super::ledger::{GlobalLedger, NodeState};
@@ -72,7 +76,7 @@ pub struct BankView {
     pub protocol: &'static str,
     /// The timestamp source, if audits use snapshots.
     pub clock: Option<&'static str>,
-    /// Replicas of the coordinator and the oracle.
+    /// Replicas of the coordinator and the timestamp oracle.
     pub control_groups: Vec<Vec<BankNodeView>>,
     /// Per-shard subtotals of the last audit.
     pub audit_subtotals: Vec<i64>,
@@ -159,6 +163,7 @@ fn shard(
 pub fn bank(view: LabView<'_, Process>) -> Option<BankView> {
     let spec = view.spec.kind.get::<Process>()?;
     let ledger = GlobalLedger::from_cluster(&view.cluster)?;
+    // The ledger lists the shards first.
     let (shards, control_groups) = ledger.nodes.split_at_checked(ledger.settings.shards.len())?;
     let transfer = |timeline: &TransferTimeline| {
         let participants = ledger.settings.shards_of(&timeline.transfer.legs);

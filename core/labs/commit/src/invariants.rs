@@ -1,4 +1,8 @@
 //! Bank invariants: conservation of money, atomicity, truthful responses and isolation.
+//!
+//! A transfer consists of *legs*, each a debit or credit of one account. An *audit* is a read-only
+//! transaction over the balances. The `GlobalLedger` gives the monitor the state of all nodes. The
+//! escrow and counter protocols split one *shared* account into a *share* per shard.
 
 use super::audit_checker::AuditChecker;
 use super::ledger::{GlobalLedger, NodeState};
@@ -81,7 +85,7 @@ pub struct BankMonitor {
     serializability: Box<SerializabilityChecker>,
     /// Serializability does not apply to an account split into shares.
     has_shares: bool,
-    /// Latest term and leader of each Raft group.
+    /// Latest term and leader of each Raft group, which is identified by its first replica.
     leaders: BTreeMap<NodeId, (u32, NodeId)>,
 }
 
@@ -114,6 +118,7 @@ impl BankMonitor {
         &mut attempts[index].1
     }
 
+    /// Returns true if the event is an invariant's first violation.
     fn track_event(
         &mut self,
         EventMeta { seq, node, .. }: EventMeta,
@@ -168,7 +173,8 @@ impl BankMonitor {
         self.check_atomicity(seq, event.txn, &record, ledger) || is_first_overdraft
     }
 
-    /// Sagas do not guarantee serializability, so anomalies do not fire the violation trigger.
+    /// Records anomalies without reporting them through `MonitorResult::violated`, because sagas
+    /// do not guarantee serializability.
     fn check_serializability(
         &mut self,
         meta: EventMeta,
@@ -299,6 +305,7 @@ impl Monitor<Process> for BankMonitor {
         if let Observation::Lab(event) = observation {
             self.check_serializability(meta, event, ledger);
         }
+        // "Eventual" totals are those that result once all transfers in flight have finished.
         let current =
             Totals { money: ledger.eventual_total(), accounts: ledger.eventual_account_count() };
         let initial = *self.initial_totals.get_or_insert(current);
@@ -312,6 +319,7 @@ impl Monitor<Process> for BankMonitor {
         let oldest_lock = |node_state: &NodeState<'_>| {
             let since =
                 node_state.state.prepared.values().map(|prepared| prepared.prepared_at).min()?;
+            // Convert from the node's own clock to simulated time.
             Some(Time(
                 meta.at.0.saturating_sub(cluster.clock(node_state.running_on?).since(since).0),
             ))
@@ -337,6 +345,7 @@ pub enum BankInvariant {
     Serializable,
 }
 
+/// In the order of `keywords::INVARIANTS`.
 const ALL: [BankInvariant; 8] = [
     BankInvariant::TotalConserved,
     BankInvariant::Atomic,

@@ -1,4 +1,7 @@
-//! Scenario keywords of this lab, with their help texts.
+//! Scenario keywords of the atomic commit lab, which simulates a bank, with their help texts.
+//!
+//! The text of an option or command ends with a usage example after the colon. Account 1 doubles as
+//! the *stock*, a contended balance that `escrow` and `counters` spread over all shards.
 
 use shardlab_base::text::KeywordDoc;
 

@@ -2,6 +2,9 @@
 //! memory and a crashed one from disk. A Raft group is read from its leader, or else replayed from
 //! its most up-to-date log.
 //!
+//! A transfer consists of legs, each a debit or credit of one account; a branch is one shard's part
+//! of a transfer. The escrow and counter protocols spread one shared account over all shards.
+//!
 //! Money in flight counts where it will end up. A prepared branch counts once any node has recorded
 //! the commit. Partial effects of unfinished sagas and Calvin transfers are excluded.
 
@@ -30,6 +33,7 @@ pub(super) struct GlobalLedger<'w> {
     pub(super) nodes: Vec<NodeState<'w>>,
 }
 
+/// Returns the group's leader, if it has one, and the group's state.
 fn group_state<'w>(
     cluster: &ClusterView<'w, Process>,
     replicas: &[NodeId],
@@ -89,6 +93,7 @@ pub(super) fn may_be_partly_visible<'w>(
     cluster: &ClusterView<'w, Process>,
 ) -> impl Fn(AttemptId) -> bool + use<'w> {
     let protocol = settings(cluster).map(|it| it.protocol).unwrap_or_default();
+    // `Queued` is a saga that responds to the client after its last debit.
     let applies_early = matches!(protocol, Protocol::Saga | Protocol::Queued | Protocol::Calvin);
     let ledger = applies_early.then(|| GlobalLedger::from_cluster(cluster)).flatten();
     move |txn| {
@@ -126,6 +131,8 @@ impl<'w> GlobalLedger<'w> {
         match self.settings.protocol {
             Protocol::Calvin => return self.total_excluding_sequenced(),
             Protocol::Escrow => {
+                // `net_granted` is the escrow that a shard sent minus what it received, so the sum
+                // over all shards is the amount in transit.
                 return self.states().map(|it| it.sum + it.share_summary().net_granted).sum();
             }
             _ => {}
@@ -153,7 +160,7 @@ impl<'w> GlobalLedger<'w> {
             .sum()
     }
 
-    /// The sum without the effects of transfers that the sequencer still tracks.
+    /// The sum without the effects of transfers that Calvin's sequencer still tracks.
     fn total_excluding_sequenced(&self) -> i64 {
         let mut total: i64 = self.states().map(|state| state.sum).sum();
         for (txn, sequenced) in self.states().flat_map(|state| state.sequenced.iter()) {

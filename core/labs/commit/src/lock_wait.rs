@@ -1,5 +1,7 @@
 //! Lock waiting and distributed deadlocks.
 //!
+//! A branch is one shard's part of a bank transfer; each of its legs locks one account.
+//!
 //! A shard acquires all locks of a branch at once, so every deadlock spans shards and is invisible
 //! to each of them. The coordinator's timeout breaks it. Preparing shards in a global order
 //! prevents deadlocks, at one round trip per shard.
@@ -23,6 +25,7 @@ pub enum LockPolicy {
 
 #[derive(Clone, Debug)]
 pub(super) struct LockWaiter {
+    /// The sender of the blocked prepare request.
     from: NodeId,
     branch: Rc<TxnBranch>,
     holder: AttemptId,
@@ -50,6 +53,7 @@ impl BankNode {
 
     /// Drops aborted waiters and retries the first whose blocker has finished.
     pub(super) fn wake_next_waiter(&mut self, ctx: Ctx<'_, '_>) {
+        // An attempt counts as seen once it has prepared or aborted here, or a later one has.
         self.waiters.retain(|it| !self.state.has_seen(it.branch.txn));
         let is_unblocked = |waiter: &LockWaiter| !self.state.prepared.contains_key(&waiter.holder);
         let Some(index) = self.waiters.iter().position(is_unblocked) else { return };

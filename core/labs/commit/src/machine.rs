@@ -1,4 +1,8 @@
 //! The lab's `Machine`, which dispatches to a standalone node, a Raft replica or the clients.
+//!
+//! The atomic commit lab models a sharded bank. A transfer consists of legs, each a debit or credit
+//! of one account, and a branch holds the legs of one shard. One process runs all clients, along
+//! with their "local coordinator" if the clients coordinate their own transfers.
 
 use super::clients::{self, Clients};
 use super::group::{GroupMember, ReplicatedWal};

@@ -1,4 +1,8 @@
 //! Messages, timers and trace events of the commit protocols.
+//!
+//! The workload is a bank: clients transfer money between sharded accounts, and audits are
+//! read-only transactions that sum all accounts. `tagged!` implements `Hash` with fixed variant
+//! numbers, which keeps trace hashes stable.
 
 use super::auditors::AuditResult;
 use super::escrow::{PeerCounters, ShareSummary};
@@ -24,7 +28,8 @@ pub struct AttemptId {
 impl AttemptId {
     /// Placeholder for events that concern no transaction.
     pub const NONE: Self = Self { client: 0, attempt: 0 };
-    /// Client IDs from here up migrate accounts. A run's event limit keeps other IDs below it.
+    /// Client IDs from here up belong to transactions that move an account to another shard. A run
+    /// hits its event limit before it can create this many ordinary clients.
     pub const FIRST_MIGRATION_CLIENT: u32 = 1 << 20;
 
     #[must_use]
@@ -36,7 +41,7 @@ impl AttemptId {
 /// A debit or credit of one account.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Leg {
-    /// Zero-based.
+    /// Zero-based account index.
     pub account: u32,
     pub delta: i64,
     pub location: AccountLocation,
@@ -188,7 +193,8 @@ pub enum Message {
         has_funds: bool,
     },
     QueryReadResult(AttemptId),
-    /// Gossip: the sender's summary and its counters for the recipient.
+    /// Gossip of the escrow and counter protocols, in which every shard holds a share of one
+    /// account: the state of the sender's share, and its grow-only counters for the recipient.
     Counters(Rc<(ShareSummary, PeerCounters)>),
     Raft(Rc<raft::Message<ReplicatedWal>>),
     /// Announces the sender as its group's leader, with the new incarnation.
@@ -355,6 +361,7 @@ pub enum Timer {
     Audit {
         auditor_id: u32,
     },
+    /// Retries the transfers that are waiting for a lock.
     WakeWaiters,
     Gossip,
     Raft(raft::Timer),
@@ -403,7 +410,7 @@ impl BankEvent {
 /// The state that a new Raft leader inherits.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Takeover {
-    /// The group's first replica.
+    /// Identifies the Raft group by the node ID of its first replica.
     pub group: NodeId,
     pub term: u32,
     pub prepared: Vec<AttemptId>,
@@ -447,8 +454,10 @@ pub enum BankEventKind {
     LockWait(AttemptId),
     /// Durably assigned this Calvin sequence number.
     Sequenced(u64),
+    /// Escrow and counter protocols: this shard's share of the shared account changed.
     ShareChanged(Rc<ShareSummary>),
     BecameLeader(Rc<Takeover>),
+    /// A `Request::Resolve` found no prepared transfer.
     NothingToResolve,
 }
 

@@ -1,4 +1,9 @@
 //! Transfer metrics: throughput, latency, protocol cost, lock times and recent timelines.
+//!
+//! A transfer moves money between bank accounts, and an audit sums all balances. A migration is a
+//! special transfer that moves an account to another shard. Under the escrow and counter protocols,
+//! each shard holds a *share* of one shared account ("stock" in metric names) and may grant part of
+//! it to other shards.
 
 use super::Process;
 use super::auditors::AuditResult;
@@ -166,7 +171,7 @@ pub struct BankMetrics {
     audit_restarts: u64,
     pub(super) waits_for: WaitsForGraph,
     shares: BTreeMap<NodeId, ShareSummary>,
-    /// Group and latest term of every replica that has been leader.
+    /// Group (named by its first replica) and latest term of every replica that has been leader.
     leaders: BTreeMap<NodeId, (NodeId, u32)>,
 }
 
@@ -244,6 +249,7 @@ impl BankMetrics {
         }
     }
 
+    /// Returns whether the transaction held a lock on the node.
     fn unlock(&mut self, txn: AttemptId, node: NodeId, at: Time) -> bool {
         let Some(lock) = self.locks.remove(&(txn, node)) else { return false };
         let lock_time = at.since(lock.since);
@@ -336,10 +342,12 @@ impl BankMetrics {
                 self.permanent_aborts += 1;
             }
             TransferOutcome::AccountMoved => self.misrouted += 1,
+            // `Committed` has returned above.
             TransferOutcome::Unknown | TransferOutcome::Committed => self.timeouts += 1,
         }
     }
 
+    /// The longest of `max_finished` and the open intervals, whose start `select` reads from a lock.
     fn max_duration(
         &self,
         now: Time,
@@ -402,6 +410,7 @@ impl MetricsCollector for BankMetrics {
                 self.imbalance.update(txn, at, |partial| partial.net_delta += delta);
             }
             BankEventKind::Requested(transfer) if txn.is_migration() => {
+                // A migration to the account's current shard has only one leg.
                 self.migration_changes_shard.insert(txn.client, transfer.legs.len() > 1);
             }
             BankEventKind::Completed(outcome, _) if txn.is_migration() => {
@@ -506,6 +515,7 @@ impl MetricsCollector for BankMetrics {
         }
     }
 
+    /// The trace position of the event that explains the metric's value.
     fn evidence(&self, metric: &str, _: &CommonMetrics) -> Option<u32> {
         self.first_in_doubt_event.filter(|_| metric == "in-doubt-time")
     }

@@ -5,6 +5,8 @@
 //! transfer, and an audit counts the money once. There is no directory: the source keeps a
 //! forwarding address and redirects clients.
 //!
+//! A *leg* debits or credits one account, and a *branch* holds a transaction's legs on one shard.
+//!
 //! Invariant: at most one shard holds an account unlocked.
 
 use super::message::{AttemptId, Leg, Message, TransferOutcome, TxnBranch};
@@ -21,6 +23,7 @@ const MAX_MIGRATED_BALANCE: i64 = 1 << 32;
 /// Where the client believes an account to be, or how it migrates. Shards are given by index.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum AccountLocation {
+    /// The shard that held the account at the start of the run.
     #[default]
     Initial,
     At {
@@ -94,6 +97,7 @@ fn with_delta(branch: &TxnBranch, delta: i64) -> Rc<TxnBranch> {
 
 impl DurableState {
     /// Applies the balance change, creating an incoming account or removing an outgoing one.
+    /// `sign` is 1 to apply the leg and -1 to undo it.
     pub(super) fn apply_leg(&mut self, leg: &Leg, sign: i64, timestamp: u64) {
         if let AccountLocation::Incoming { .. } = leg.location {
             self.forwarding.remove(&leg.account);
@@ -163,6 +167,7 @@ impl BankNode {
         (balance, timestamp): (i64, u64),
         ctx: Ctx<'_, '_>,
     ) {
+        // A migration's participants are its source and then its destination.
         if let Some(destination) =
             self.active.get_mut(&txn).and_then(|it| it.participants.get_mut(1))
         {
@@ -170,6 +175,7 @@ impl BankNode {
         }
         self.on_message(
             from,
+            // A vote for `Committed` is a yes vote.
             Message::TimestampedVote {
                 txn,
                 outcome: TransferOutcome::Committed,

@@ -1,5 +1,9 @@
 //! The state machine shared by participants, coordinators and the timestamp oracle. Each protocol's
 //! module adds its handlers.
+//!
+//! The workload is a bank. A transfer consists of legs, each a debit or credit of one account, and
+//! a branch is the legs on one shard. A migration is a transaction that moves an account to another
+//! shard. An auditor is a client that reads the total balance.
 
 use super::bugs::Bug;
 use super::coordinator::{ActiveTransfer, CoordinatorPhase, Participant};
@@ -26,7 +30,8 @@ pub struct BankNode {
     pub(super) state: DurableState,
     /// Transfers that this node coordinates.
     pub(super) active: BTreeMap<AttemptId, ActiveTransfer>,
-    /// Boot time on a clock that is monotonic across crashes. In a Raft group, the term minus one.
+    /// Distinguishes this run of the node from earlier ones: its boot time, on a clock that is
+    /// monotonic across crashes. A Raft leader stores its term minus one here instead.
     incarnation: Time,
     /// Highest timestamp issued or seen in a vote.
     pub(super) last_timestamp: u64,
@@ -98,6 +103,7 @@ impl BankNode {
             self.activate_sequenced(sequenced);
         }
         if self.settings.protocol.has_shared_account() {
+            // The account is divided among the shards; each gossips and traces its own share.
             self.schedule_gossip(ctx);
             self.emit_share_summary(ctx);
         }
@@ -183,7 +189,8 @@ impl BankNode {
         ctx.trace(BankEvent { txn, kind, messages, forced_writes });
     }
 
-    /// Returns one branch per shard, in leg order. `decider` defaults to the first shard.
+    /// Returns one participant per shard, in leg order. `decider` is the node that they ask for the
+    /// outcome when in doubt; it defaults to the first shard.
     pub(super) fn split_by_shard(
         &self,
         transfer: &Transfer,
@@ -246,7 +253,8 @@ impl BankNode {
         }
     }
 
-    /// Returns true once all participants have voted yes. A no vote aborts the transfer.
+    /// Returns true once all participants have voted yes, which is sent as `Committed`. Any other
+    /// `outcome` is a no vote and aborts the transfer.
     pub(super) fn record_vote(
         &mut self,
         from: NodeId,
@@ -325,11 +333,12 @@ impl BankNode {
             Protocol::Percolator => {
                 self.begin_percolator(from, transfer, incarnation == self.incarnation, ctx);
             }
-            // A transfer that took effect would be in the log, and was deduplicated above.
+            // A transfer that took effect would be in the log, so `try_begin` would have failed.
             _ if incarnation != self.incarnation => {
                 self.respond(from, transfer.txn, TransferOutcome::CoordinatorRestarted, ctx);
             }
             Protocol::TwoPhase => self.begin_two_phase(from, transfer, ctx),
+            // `Queued` is a saga that responds to the client after its last debit.
             Protocol::Saga | Protocol::Queued => self.begin_saga(from, transfer, ctx),
             Protocol::Calvin => self.sequence(from, transfer, ctx),
             Protocol::Escrow | Protocol::Counters => self.withdraw(from, &transfer, ctx),
@@ -341,6 +350,7 @@ impl BankNode {
             Message::Transfer { transfer, incarnation } => {
                 self.on_transfer(from, transfer, incarnation, ctx);
             }
+            // A plain vote puts no lower bound on the commit timestamp.
             Message::Vote(txn, outcome) => self.on_vote(from, txn, (outcome, 0), ctx),
             Message::TimestampedVote { txn, outcome, min_commit_ts: timestamp } => {
                 self.on_vote(from, txn, (outcome, timestamp), ctx);

@@ -10,6 +10,10 @@
 //! every recovering node derives the same one, as in TiKV's async commit. CockroachDB instead
 //! stages a record with a preselected timestamp and falls back to the slow path if a write is
 //! pushed above it.
+//!
+//! A transfer is this lab's transaction, and a branch is one participant's part of it. Votes reuse
+//! `TransferOutcome`: `Committed` means yes, and any other value, such as `Expired`, means no.
+//! `BankNode::active` holds the transfers that the node coordinates.
 
 use super::message::{AttemptId, BankEventKind, Message, Timer, TransferOutcome, TxnBranch};
 use super::node::{BankNode, Ctx};
@@ -38,6 +42,7 @@ impl BankNode {
             return self.on_recovery_vote(from, txn, (outcome, timestamp), ctx);
         };
         active.commit_ts = active.commit_ts.max(timestamp);
+        // `record_vote` returns true once all participants have voted yes.
         if self.record_vote(from, txn, outcome, ctx) {
             self.commit_implicitly(txn, ctx);
         }
@@ -74,6 +79,7 @@ impl BankNode {
     /// Repeats this shard's vote, or durably aborts if it has not prepared.
     pub(super) fn on_vote_query(&mut self, from: NodeId, txn: AttemptId, ctx: Ctx<'_, '_>) {
         let is_prepared = self.state.prepared.contains_key(&txn);
+        // A logged outcome is the commit timestamp, or `None` for an abort.
         let outcome = match self.state.outcomes.get(&txn) {
             _ if is_prepared => TransferOutcome::Committed,
             Some(Some(_)) => TransferOutcome::Committed,
@@ -83,7 +89,7 @@ impl BankNode {
                 TransferOutcome::Expired
             }
         };
-        // The record behind this vote may not be durable yet.
+        // The record behind this vote may not be durable yet, so wait for pending disk writes.
         ctx.fence();
         self.send_vote(from, txn, outcome, ctx);
     }
@@ -97,7 +103,8 @@ impl BankNode {
         }
         let this_node = ctx.id;
         if *branch.shards == [this_node] {
-            // A sole participant's prepare implies the commit.
+            // A sole participant's prepare implies the commit. Timestamp 0 yields to the logged
+            // one.
             return self.on_recovery_vote(this_node, txn, (TransferOutcome::Committed, 0), ctx);
         }
         for shard in branch.shards.iter().filter(|shard| **shard != this_node) {

@@ -1,5 +1,9 @@
 //! The participant role: prepares branches, holds their locks until the decision, and executes saga
 //! steps.
+//!
+//! A branch is one shard's part of a bank transfer, and a leg debits or credits one account. A vote
+//! of `TransferOutcome::Committed` means yes. `ctx.fence()` holds back a repeated reply until the
+//! log record behind it is durable.
 
 use super::bugs::Bug;
 use super::message::{AttemptId, BankEventKind, Leg, Message, Timer, TransferOutcome, TxnBranch};
@@ -16,6 +20,7 @@ const IN_DOUBT_TIMEOUT_PERCENT: u32 = 200;
 
 impl BankNode {
     pub(super) fn conflicting_holder(&self, leg: &Leg) -> Option<AttemptId> {
+        // A leg has a destination only if it migrates its account to another shard.
         let ignores_locks = self.has_bug(Bug::MigrateLockedAccount) && leg.destination().is_some();
         self.state.lock_holder(leg.account).filter(|_| !ignores_locks)
     }
@@ -35,6 +40,7 @@ impl BankNode {
                     _ => Some(TransferOutcome::AccountMissing),
                 };
             };
+            // First committer wins. A `start_ts` of 0 disables this check.
             if branch.start_ts > 0 && account.commit_ts > branch.start_ts {
                 return Some(TransferOutcome::Conflict);
             }
@@ -57,6 +63,7 @@ impl BankNode {
         if self.wait_if_locked(from, branch, ctx) {
             return;
         }
+        // The attempt is stale if it, or a later one by the same client, was already handled.
         let expired = self.state.has_seen(txn).then_some(TransferOutcome::Expired);
         if let Some(reason) = expired.or_else(|| self.rejection_reason(branch)) {
             if self.settings.protocol == Protocol::Parallel {
@@ -119,7 +126,7 @@ impl BankNode {
             _ => true,
         };
         if commit && needs_ack {
-            // A primary may have aborted in the meantime.
+            // A Percolator primary may have aborted in the meantime; `outcomes` then holds `None`.
             let committed = was_prepared || self.state.outcomes.get(&txn) != Some(&None);
             self.send(from, Message::Ack { txn, committed }, ctx);
         }
@@ -172,7 +179,8 @@ impl BankNode {
             return self.emit(txn, BankEventKind::InDoubt, ctx);
         }
         if self.keeps_outcome(&branch, ctx) {
-            if let Some(kind) = self.finish_branch(txn, (false, 0), ctx) {
+            let (commit, commit_ts) = (false, 0);
+            if let Some(kind) = self.finish_branch(txn, (commit, commit_ts), ctx) {
                 self.emit(txn, kind, ctx);
             }
             return;
@@ -192,6 +200,7 @@ impl BankNode {
         self.begin_batch();
         for txn in txns {
             self.emit(txn, BankEventKind::HeuristicDecision { commit }, ctx);
+            // A heuristic decision has no commit timestamp, so it passes 0.
             finished.extend(self.finish_branch(txn, (commit, 0), ctx).map(|kind| (txn, kind)));
         }
         self.end_batch(ctx);

@@ -18,7 +18,15 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
 
+#[derive(Clone, Copy)]
+enum Recipients {
+    Primary,
+    Secondaries,
+}
+
 impl BankNode {
+    /// `is_new` is false if the attempt may have begun before this coordinator restarted. The
+    /// coordinator then only asks the primary for the outcome.
     pub(super) fn begin_percolator(
         &mut self,
         from: NodeId,
@@ -27,6 +35,8 @@ impl BankNode {
         ctx: Ctx<'_, '_>,
     ) {
         let txn = transfer.txn;
+        // A new transfer is split once it has a start timestamp. An outcome query needs no
+        // timestamp, so it passes 0. `None` makes the first shard the primary.
         let participants =
             if is_new { Vec::new() } else { self.split_by_shard(&transfer, None, 0) };
         self.active.insert(
@@ -42,6 +52,7 @@ impl BankNode {
         if is_new {
             self.request_timestamp(txn, CoordinatorPhase::AwaitingStartTs, ctx);
         } else {
+            // In this phase, the timeout handler sends the query to the primary.
             self.on_percolator_timeout(txn, ctx);
         }
     }
@@ -100,17 +111,21 @@ impl BankNode {
         } else {
             CoordinatorPhase::CommittingPrimary
         };
-        self.send_commit(txn, !secondaries_first, ctx);
+        let recipients =
+            if secondaries_first { Recipients::Secondaries } else { Recipients::Primary };
+        self.send_commit(txn, recipients, ctx);
         ctx.set_timer(Timer::CoordinatorTimeout(txn), self.settings.timeout);
     }
 
-    /// Sends the commit to either the primary or the secondaries.
-    fn send_commit(&mut self, txn: AttemptId, to_primary: bool, ctx: Ctx<'_, '_>) {
+    fn send_commit(&mut self, txn: AttemptId, recipients: Recipients, ctx: Ctx<'_, '_>) {
         let Some(active) = self.active.get(&txn) else { return };
         let timestamp = active.commit_ts;
         let shards: Vec<NodeId> =
             active.participants.iter().map(|participant| participant.shard).collect();
-        let recipients = if to_primary { &shards[..1] } else { &shards[1..] };
+        let recipients = match recipients {
+            Recipients::Primary => &shards[..1],
+            Recipients::Secondaries => &shards[1..],
+        };
         for shard in recipients {
             self.send(*shard, Message::Decision { txn, commit: true, commit_ts: timestamp }, ctx);
         }
@@ -130,11 +145,11 @@ impl BankNode {
         match active.phase {
             CoordinatorPhase::CommittingSecondaries => {
                 active.phase = CoordinatorPhase::CommittingPrimary;
-                self.send_commit(txn, true, ctx);
+                self.send_commit(txn, Recipients::Primary, ctx);
             }
             CoordinatorPhase::CommittingPrimary if is_primary && committed => {
                 self.respond(client, txn, TransferOutcome::Committed, ctx);
-                self.send_commit(txn, false, ctx);
+                self.send_commit(txn, Recipients::Secondaries, ctx);
                 self.emit(txn, BankEventKind::Decided { commit: true }, ctx);
                 ctx.cancel_timer(Timer::CoordinatorTimeout(txn));
                 self.active.remove(&txn);
@@ -162,10 +177,12 @@ impl BankNode {
             // Undecided. The primary's own timer aborts the transfer if no commit arrives.
             return;
         }
+        // A known outcome is the commit timestamp, or `None` for an abort.
         let outcome = self.state.outcomes.get(&txn).copied();
         match outcome {
             // Log a rollback so that a delayed prewrite cannot succeed.
             None => self.log_forced(WalRecord::Aborted { txn, keep_outcome: true }, ctx),
+            // Delay the reply until the logged outcome is durable.
             Some(_) => ctx.fence(),
         }
         let timestamp = outcome.flatten();
@@ -193,8 +210,8 @@ impl BankNode {
                 self.send(primary, Message::QueryOutcome(txn), ctx);
             }
             // The primary may have committed, so aborting is unsafe.
-            CoordinatorPhase::CommittingPrimary => self.send_commit(txn, true, ctx),
-            CoordinatorPhase::CommittingSecondaries => self.send_commit(txn, false, ctx),
+            CoordinatorPhase::CommittingPrimary => self.send_commit(txn, Recipients::Primary, ctx),
+            CoordinatorPhase::CommittingSecondaries => self.send_commit(txn, Recipients::Secondaries, ctx),
             _ => return self.abort(txn, TransferOutcome::Expired, ctx),
         }
         ctx.set_timer(Timer::CoordinatorTimeout(txn), self.settings.timeout);

@@ -31,7 +31,7 @@ impl LeaderRouter {
         group
     }
 
-    /// Emits an effect of an embedded node, routing any message.
+    /// Emits an effect of the wrapped protocol state machine, routing any message to a leader.
     pub(super) fn forward_effect(&mut self, effect: Effect<Process>, ctx: Ctx<'_, '_>) {
         match effect {
             Effect::Send { to, message } => self.send(to, message, ctx),

@@ -1,6 +1,9 @@
 //! Saga coordinator (Garcia-Molina and Salem, 1987). Steps commit one at a time; if one fails, the
 //! earlier ones are compensated in reverse order.
 //!
+//! A bank transfer consists of *legs*, each a debit or credit of one account. A step is stored as a
+//! `Participant`: a shard and its *branch*, the legs that it executes.
+//!
 //! The coordinator logs only the start, the switch to compensation and the end. Recovery resends
 //! steps from the last logged point, and shards deduplicate them.
 //!
@@ -59,7 +62,9 @@ impl BankNode {
     }
 
     fn activate_saga(&mut self, from: NodeId, transfer: Rc<Transfer>, phase: CoordinatorPhase) {
-        let steps = order_steps(self.split_by_shard(&transfer, None, 0));
+        // Sagas use neither a node that decides in-doubt transactions nor timestamps.
+        let (decider, start_ts) = (None, 0);
+        let steps = order_steps(self.split_by_shard(&transfer, decider, start_ts));
         self.active.insert(
             transfer.txn,
             ActiveTransfer { transfer, client: from, participants: steps, phase, commit_ts: 0 },
@@ -195,6 +200,8 @@ impl BankNode {
         self.log_unforced(WalRecord::Ended(txn), ctx);
     }
 
+    /// Aborts the saga if the unanswered step only debits, and otherwise resends the step. A saga
+    /// recovered from the log always resends, because later steps may have run before the crash.
     pub(super) fn on_saga_timeout(&mut self, txn: AttemptId, ctx: Ctx<'_, '_>) {
         let Some(active) = self.active.get(&txn) else { return };
         match active.phase {

@@ -33,11 +33,13 @@ impl BankNode {
     pub(super) fn sequence(&mut self, from: NodeId, transfer: Rc<Transfer>, ctx: Ctx<'_, '_>) {
         let txn = transfer.txn;
         if self.active.len() >= MAX_IN_FLIGHT {
+            // Overload is reported to the client like a timeout.
             return self.respond(from, txn, TransferOutcome::Expired, ctx);
         }
         let shards = self.settings.shards_of(&transfer.legs);
         let predecessors =
             shards.iter().map(|shard| (*shard, self.last_sequence_on(*shard))).collect();
+        // Under Calvin, `max_timestamp` holds the last sequence number.
         let sequence = self.state.max_timestamp + 1;
         let sequenced =
             Rc::new(SequencedTransfer { transfer, sequence, predecessors, sequencer: ctx.id });
@@ -47,6 +49,7 @@ impl BankNode {
         self.emit(txn, BankEventKind::Sequenced(sequence), ctx);
     }
 
+    /// Starts tracking a transfer. Calvin has no votes: `Voting` means that no outcome is known yet.
     pub(super) fn activate_sequenced(&mut self, sequenced: &SequencedTransfer) {
         let (transfer, from) = (sequenced.transfer.clone(), self.settings.client_node);
         let participants = self.split_by_shard(&transfer, None, sequenced.sequence);
@@ -110,7 +113,8 @@ impl BankNode {
         }
     }
 
-    /// Orders an audit after all transfers sequenced so far.
+    /// Orders an audit (a read of all balances) after all transfers sequenced so far. Sends each
+    /// shard's last sequence number once the log is durable.
     pub(super) fn send_read_positions(&self, to: NodeId, audit: AttemptId, ctx: Ctx<'_, '_>) {
         let positions =
             self.settings.shards.iter().map(|shard| self.last_sequence_on(*shard)).collect();

@@ -11,6 +11,9 @@
 //! Only a partly applied transfer can close a cycle, so the checker keeps the transitive successors
 //! of those instead of a full graph. Events lost in a crash can hide an anomaly but never cause a
 //! false one.
+//!
+//! A *leg* is a transfer's debit or credit of one account. A transfer is *partial* while only some
+//! of its legs are applied.
 
 use super::display::txn_name;
 use super::invariants::FirstViolation;
@@ -60,7 +63,7 @@ struct PreparedRead {
 pub(super) struct SerializabilityChecker {
     reads: Vec<PreparedRead>,
     partials: BTreeMap<AttemptId, PartialTxn>,
-    /// Logical clock: the number of branches applied.
+    /// Logical clock: advances whenever a shard applies legs of a transfer.
     steps: u64,
     pub(super) completed: u64,
     pub(super) overflowed: bool,
@@ -68,6 +71,8 @@ pub(super) struct SerializabilityChecker {
 }
 
 impl SerializabilityChecker {
+    /// Processes the trace event numbered `seq`. `local_legs` are the transfer's legs on the shard
+    /// that emitted it, and `leg_count` counts its legs on all shards.
     pub(super) fn observe(
         &mut self,
         seq: u32,
@@ -124,6 +129,7 @@ impl SerializabilityChecker {
             read.txn != txn
         });
         let (other, account) = lost_update?;
+        // Messages number accounts from one.
         let (current, other, account) = (txn_name(txn), txn_name(other), account + 1);
         Some(format!(
             "{current} used a balance of account {account} that {other} had overwritten (lost \
@@ -154,6 +160,8 @@ impl SerializabilityChecker {
             if other.successors.remove(&Successor::Transfer(txn)).is_none() && !precedes_write {
                 continue;
             }
+            // `other` precedes `txn`, so it inherits the successors of `txn`. Each keeps its
+            // earliest origin, except that a write by `other` itself is never replaced.
             for (successor, origin) in current.successors.iter() {
                 let earliest = other.successors.entry(*successor).or_insert(*origin);
                 if earliest.txn != *other_txn {

@@ -1,4 +1,5 @@
-//! Static configuration shared by all nodes of a bank.
+//! Static configuration shared by all nodes of a bank, the cluster on which the atomic commit
+//! protocols run money transfers. A transfer consists of legs: each debits or credits one account.
 
 use super::bugs::Bug;
 use super::clock::TimestampSource;
@@ -15,6 +16,7 @@ pub struct BankSettings {
     pub protocol: Protocol,
     /// Accounts are initially assigned to these round-robin.
     pub shards: Rc<[NodeId]>,
+    /// The timestamp oracle, if there is one.
     pub oracle: Option<NodeId>,
     pub clock: TimestampSource,
     pub locking: LockPolicy,
@@ -22,7 +24,8 @@ pub struct BankSettings {
     pub groups: Vec<Vec<NodeId>>,
     /// The node that hosts all clients.
     pub client_node: NodeId,
-    /// Initial balance of account 1, which `escrow` and `counters` share among all shards.
+    /// Initial balance of the first account, which the `escrow` and `counters` protocols share
+    /// among all shards.
     pub initial_shared_balance: i64,
     /// Initial sum of all balances.
     pub total: i64,
@@ -40,6 +43,8 @@ impl BankSettings {
         self.shards[self.initial_shard_index(account)]
     }
 
+    /// The shard that executes a leg. An account migration has an `Outgoing` leg on the old shard
+    /// and an `Incoming` leg on the new one.
     #[must_use]
     pub fn shard_of(&self, leg: &Leg) -> NodeId {
         match leg.location {
@@ -62,7 +67,7 @@ impl BankSettings {
     #[must_use]
     pub fn shards_of(&self, legs: &[Leg]) -> Vec<NodeId> {
         let mut shards = Vec::new();
-        // The shared account is debited on the shard of the credited account.
+        // Skip the first leg if it debits the shared account: it runs on the credited shard.
         for leg in legs.iter().skip(usize::from(self.protocol.has_shared_account())) {
             let shard = self.shard_of(leg);
             if !shards.contains(&shard) {

@@ -4,9 +4,9 @@
 //! its timestamp; later ones commit above it. A past state is reconstructed by subtracting newer
 //! commits from the current sum.
 //!
-//! With clock-based timestamps a shard logs each new highest read timestamp, so that it still votes
-//! above it after a crash. Production systems avoid that write with leases, which in turn rely on
-//! clocks.
+//! With clock-based timestamps a shard logs each new highest read timestamp, so that the commit
+//! timestamps it proposes stay above it after a crash. Production systems avoid that write with
+//! leases, which in turn rely on clocks.
 
 use super::clock::TimestampSource;
 use super::message::{AttemptId, Message};
@@ -19,6 +19,8 @@ use shardlab_base::NodeId;
 
 /// Read timestamp that selects the current state.
 pub const LATEST: u64 = u64::MAX;
+
+/// One shard's part of an *audit*, a read-only transaction that sums all accounts.
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct AuditRead {
@@ -69,6 +71,7 @@ impl BankNode {
             .pending_reads
             .get(&query.audit.client)
             .map(|it| (it.query.audit, it.query.read_ts));
+        // Ignore a duplicate of the client's pending read, or an older read.
         if pending >= Some((query.audit, query.read_ts)) {
             return;
         }
@@ -86,12 +89,15 @@ impl BankNode {
         let (state, is_calvin) = (&self.state, self.settings.protocol == Protocol::Calvin);
         self.pending_reads.retain(|_, PendingRead { from, query, blockers }| {
             let is_blocked = if is_calvin && query.read_ts != LATEST {
+                // Calvin's timestamps are sequence numbers: wait until every transfer up to
+                // `read_ts` has arrived and finished.
                 state.max_timestamp < query.read_ts
                     || state.queue.iter().any(|it| it.sequence <= query.read_ts)
             } else {
                 blockers.iter().any(|txn| state.prepared.contains_key(txn))
             };
             if !is_blocked {
+                // Hold the reply until pending log writes are durable.
                 ctx.fence();
                 let reply = match state.subtotal(*query) {
                     Some(subtotal) => Message::Sum(Rc::new((*query, subtotal))),

@@ -1,5 +1,8 @@
 //! Options of the `transfers` statement, such as `3 shards, 12 accounts = 100, 4 clients,
 //! two-phase`.
+//!
+//! The statement declares a *bank*: accounts spread over shards, with clients that transfer money
+//! between them and *auditors* that sum all balances.
 
 use super::clock::TimestampSource;
 use super::lock_wait::LockPolicy;
@@ -165,8 +168,8 @@ impl Spec {
             && (self.protocol == Protocol::Percolator || for_audits)
     }
 
-    /// Counts the nodes named `n1`, `n2`, ...: the shards, then the additional replicas of every
-    /// group.
+    /// Counts the nodes named `n1`, `n2`, ...: one per shard, then the additional replicas of each
+    /// shard, of the coordinator and of the timestamp oracle.
     #[must_use]
     pub fn numbered_node_count(&self) -> u32 {
         let groups = self.shards + u32::from(self.has_coordinator()) + u32::from(self.has_oracle());
@@ -220,7 +223,7 @@ impl Spec {
         })
     }
 
-    /// Returns false if the next option is not about timestamps, locking or `stock`.
+    /// Returns false unless the next option sets timestamps, locking or the shared balance.
     fn parse_concurrency_option(&mut self, reader: &mut Reader<'_, '_>) -> ParseResult<bool> {
         const EXPECTED_CLOCK_ERROR: &str = "a maximum clock error";
         if reader.accept("snapshot-reads") {
@@ -253,6 +256,7 @@ impl Spec {
         {
             reader.next_token();
             let previous = self.protocol.keyword();
+            // Warn only if the earlier protocol was written on this line, rather than the default.
             if previous != next_word
                 && reader.line().tokens[..reader.position()]
                     .windows(2)

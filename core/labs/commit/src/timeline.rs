@@ -1,5 +1,5 @@
-//! Timeline view of a transfer, with one lane per participant. Times are relative to the transfer's
-//! start.
+//! Timeline view of a bank transfer (a distributed transaction), with one lane per participant, and
+//! text summaries of the bank. Times are relative to the transfer's start.
 
 use super::display;
 use super::inspect::BankView;
@@ -37,7 +37,7 @@ pub struct ParticipantLane {
     pub name: String,
     /// The interval in which locks were held; ends now if they still are.
     pub lock_interval: Option<(Duration, Duration)>,
-    /// When the branch was compensated, or else applied.
+    /// When a saga compensated this participant's changes, or else when they were applied.
     pub applied_at: Option<Duration>,
     pub was_in_doubt: bool,
     pub summary: String,
@@ -68,6 +68,7 @@ fn lane(
         BankEventKind::LockWait(holder) => Some(holder),
         _ => None,
     });
+    // Under Calvin, a sequencer orders transfers, and shards execute them without voting.
     let is_sequenced =
         timeline.steps.iter().any(|step| matches!(step.kind, BankEventKind::Sequenced(_)));
     let until = applied_at.or(aborted_at).or(failover_at).unwrap_or_else(|| now.since(start));
@@ -173,6 +174,7 @@ impl BankView {
             (count, 0) => format!("Locked accounts: {count}."),
             (count, in_doubt) => format!("Locked accounts: {count}, of which {in_doubt} in doubt."),
         };
+        // In the coordination-free protocols, all shards withdraw from a shared account 1.
         match (&self.deadlock, self.shared_account) {
             (Some([one, other]), _) => format!("Deadlock: {one} and {other} wait for each other."),
             (_, Some((balance, 0))) => {
@@ -187,7 +189,7 @@ impl BankView {
         }
     }
 
-    /// Describes the last audit and returns whether it found the correct total.
+    /// Describes the last audit (a read of all balances) and returns whether its total was correct.
     #[must_use]
     pub fn audit_summary(&self) -> Option<(String, bool)> {
         let subtotals: Vec<String> = self.audit_subtotals.iter().map(ToString::to_string).collect();

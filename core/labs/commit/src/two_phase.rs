@@ -1,5 +1,5 @@
 //! Coordinator of two-phase commit with presumed abort (Mohan et al., 1986). Only commits are
-//! logged.
+//! logged. Each transaction is a transfer between bank accounts.
 //!
 //! Invariant: the commit record is durable before the decision is sent, and is kept until all
 //! participants acknowledge it. An unknown transfer can therefore be reported as aborted.
@@ -20,7 +20,9 @@ impl BankNode {
         ctx: Ctx<'_, '_>,
     ) {
         let txn = transfer.txn;
-        let participants = self.split_by_shard(&transfer, Some(ctx.id), 0);
+        // Two-phase commit takes no start timestamp.
+        let (decider, start_ts) = (Some(ctx.id), 0);
+        let participants = self.split_by_shard(&transfer, decider, start_ts);
         self.active.insert(
             txn,
             ActiveTransfer {
@@ -83,7 +85,7 @@ impl BankNode {
             return;
         }
         let timestamp = self.state.unacked_commits.get(&txn).map(|(_, commit_ts)| *commit_ts);
-        // The commit record may not be durable yet.
+        // The commit record may not be durable yet; the fence holds back the reply until it is.
         ctx.fence();
         self.send(
             from,
@@ -98,6 +100,7 @@ impl BankNode {
 
     /// Aborts if votes are missing; resends the commit if acknowledgments are.
     pub(super) fn on_two_phase_timeout(&mut self, txn: AttemptId, ctx: Ctx<'_, '_>) {
+        // Does nothing if the transfer has already been decided.
         self.abort(txn, TransferOutcome::Expired, ctx);
         let Some((shards, timestamp)) = self.state.unacked_commits.get(&txn).cloned() else {
             return;

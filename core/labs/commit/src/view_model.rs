@@ -1,4 +1,5 @@
-//! Owned, serializable data for the lab's UI.
+//! Owned, serializable data for the UI of the atomic commit lab, in which each cluster is a bank
+//! that transfers money between sharded accounts.
 
 use crate::Process;
 use crate::cost::TransferCost;

@@ -1,5 +1,9 @@
 //! A node's durable state and its write-ahead log. The in-memory and on-disk copies apply the same
 //! records.
+//!
+//! The workload is a bank. A transfer consists of legs, each a debit or credit of one account, and
+//! a branch is the legs on one shard. The escrow and counter protocols divide one shared account
+//! among all shards.
 
 use super::escrow::{PeerCounters, SHARED_ACCOUNT};
 use super::message::{AttemptId, Leg, SagaStepId, Transfer, TransferOutcome, TxnBranch};
@@ -59,7 +63,7 @@ pub struct DurableState {
     /// Sum of the balances in `accounts`.
     pub sum: i64,
     pub prepared: BTreeMap<AttemptId, PreparedTxn>,
-    /// By client. Prepares for this attempt or an earlier one are rejected as stale.
+    /// Highest attempt number seen from each client. Prepares up to it are rejected as stale.
     pub last_seen_attempt: BTreeMap<u32, u32>,
     /// Outcomes that other nodes may query: the commit timestamp, or `None` if aborted.
     pub outcomes: BTreeMap<AttemptId, Option<u64>>,
@@ -69,11 +73,12 @@ pub struct DurableState {
     pub unacked_commits: BTreeMap<AttemptId, (Rc<[NodeId]>, u64)>,
     /// Coordinator: unfinished sagas.
     pub sagas: BTreeMap<AttemptId, SagaState>,
-    /// Coordinator: deduplicates requests, by client.
+    /// Coordinator: highest attempt number begun for each client, to deduplicate requests.
     pub last_begun_attempt: BTreeMap<u32, u32>,
     /// Upper bound on all timestamps issued, read at or committed here. Under Calvin, the last
     /// known sequence number.
     pub max_timestamp: u64,
+    /// Number of times that a set of legs was applied or undone on this shard.
     pub write_count: u64,
     /// Timestamp and change to `sum` of each recent commit.
     pub versions: VecDeque<(u64, i64)>,
@@ -87,6 +92,7 @@ pub struct DurableState {
     pub queue: Vec<Rc<SequencedTransfer>>,
     /// Total withdrawn from the shared account on this shard.
     pub withdrawn: i64,
+    /// For each other shard: its withdrawals from the shared account and the funds exchanged.
     pub peers: BTreeMap<NodeId, PeerCounters>,
     pub next_lsn: u64,
 }
@@ -143,6 +149,7 @@ pub enum WalRecord {
     Queued(Rc<SequencedTransfer>),
     /// A withdrawal from this shard's share of the shared account.
     Withdrawn(Rc<Transfer>),
+    /// Replaces the counters for a peer and adjusts this shard's share by the funds exchanged.
     Reconciled {
         peer: NodeId,
         counters: Rc<PeerCounters>,
@@ -251,13 +258,14 @@ impl DurableState {
             WalRecord::Withdrawn(transfer) => {
                 self.try_begin(transfer.txn);
                 self.apply_legs(&transfer.legs, 1, 0);
+                // The last leg credits the payee with the amount withdrawn.
                 self.withdrawn += transfer.legs.last().map_or(0, |leg| leg.delta);
             }
-            WalRecord::Reconciled { peer: shard, counters: peer } => {
-                let previous = self.peers.insert(*shard, **peer).unwrap_or_default();
+            WalRecord::Reconciled { peer, counters } => {
+                let previous = self.peers.insert(*peer, **counters).unwrap_or_default();
                 self.adjust_balance(
                     SHARED_ACCOUNT,
-                    (peer.received - previous.received) - (peer.granted - previous.granted),
+                    (counters.received - previous.received) - (counters.granted - previous.granted),
                     0,
                 );
             }
@@ -290,6 +298,7 @@ impl DurableState {
         }
     }
 
+    /// `sign` is 1 to apply the legs and -1 to undo them. `timestamp` is 0 if there is none.
     fn apply_legs(&mut self, legs: &[Leg], sign: i64, timestamp: u64) {
         let before = self.sum;
         for leg in legs {

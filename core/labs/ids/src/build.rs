@@ -36,6 +36,7 @@ impl Capabilities for Spec {
         "ids"
     }
 
+    /// `None` means that random fault injection does not apply to this lab.
     fn tolerated_disk_losses(&self, _: &CommonConfig) -> Option<u32> {
         None
     }
@@ -54,7 +55,7 @@ impl Setup for Spec {
         }
     }
 
-    /// Generators are independent and have no coordinator.
+    /// Generators have no coordinator, so this returns the pseudo-node that stands for no node.
     fn coordinator((): &()) -> NodeId {
         NodeId::WORLD
     }
@@ -84,6 +85,7 @@ impl ClusterSyntax for Spec {
         match preceding {
             [] => spec::schemes().to_vec(),
             [name] if name.ends_with(':') => spec::schemes().to_vec(),
+            // The `backwards` option sets what a generator does when its clock moves backwards.
             [.., "backwards"] => spec::regression_policies().to_vec(),
             _ => Vec::new(),
         }

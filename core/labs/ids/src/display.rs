@@ -1,4 +1,6 @@
 //! Human-readable descriptions of timers and trace events.
+//!
+//! ID generators exchange no messages and take no scenario requests, so those enums are empty.
 
 use super::generator::StallReason;
 use super::message::{GeneratorEvent, Message, Request, Timer};
@@ -63,7 +65,7 @@ pub fn event(event: &GeneratorEvent, _: &NodeTable) -> EventDescription {
     }
 }
 
-/// The `when` keyword that an event triggers, and the node it concerns.
+/// The event's name in a scenario's `when` statement, and the node it concerns.
 #[must_use]
 pub fn trigger(event: &GeneratorEvent, node: NodeId) -> Option<(&'static str, NodeId)> {
     match event {

@@ -22,7 +22,7 @@ pub struct GeneratorConfig {
     pub rate_millionths: u64,
     /// Total number of requests.
     pub request_count: u32,
-    /// Entries per index page.
+    /// Entries per page of the model B-tree index into which the metrics insert the IDs.
     pub page_capacity: u32,
     pub on_clock_regression: ClockRegressionPolicy,
 }
@@ -44,7 +44,7 @@ pub struct GeneratorNode {
     /// Requests so far. `fractional_request` carries the remainder, in units of 10^-12 requests.
     requested: u32,
     fractional_request: u64,
-    /// Deferred requests.
+    /// Requests waiting for the clock to advance; retried on the next tick.
     deferred: u32,
     issued: u32,
     last_id: Option<u128>,

@@ -44,18 +44,21 @@ pub struct GeneratorsView {
     pub collisions: u64,
     /// IDs smaller than an earlier one.
     pub out_of_order: u64,
+    /// Requests for which the generator refused to issue an ID.
     pub rejected: u64,
-    /// Requests that were deferred.
+    /// Requests that had to wait for the clock to advance.
     pub deferred: u64,
     /// Each node's name and its most recent ID.
     pub last_ids: Vec<(String, String)>,
+    /// IDs per leaf page.
     pub page_capacity: u32,
     /// Fill factor in thousandths of at most `MAX_SAMPLED_LEAVES` evenly sampled leaves, in key
     /// order.
     pub leaf_fill: Vec<u32>,
     pub leaf_count: u64,
+    /// Number of leaf page splits.
     pub splits: u64,
-    /// Leaves touched per thousand inserts, in millionths.
+    /// Leaves touched per window of a thousand inserts, multiplied by one million.
     pub leaves_touched: u64,
 }
 

@@ -1,4 +1,5 @@
-//! The uniqueness invariant. It needs no monitor, because the metrics already index every ID.
+//! The uniqueness invariant. It needs no monitor (checker state of its own), because the metrics
+//! already index every ID.
 
 use crate::Process;
 use alloc::string::String;
@@ -50,6 +51,7 @@ impl Invariant<Process> for IdInvariant {
         }
     }
 
+    /// Sequence numbers of the trace events of each cluster's first collision.
     fn evidence(self, clusters: &[IdCheckInput<'_>]) -> Vec<u32> {
         match self {
             Self::Unique => {

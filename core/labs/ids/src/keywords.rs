@@ -1,4 +1,5 @@
-//! Scenario keywords of this lab, with their help texts.
+//! Scenario keywords of the ID generator lab, with their help texts. The index metrics describe a
+//! B-tree index into which the generated IDs are inserted.
 
 use shardlab_base::text::KeywordDoc;
 

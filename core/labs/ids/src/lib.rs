@@ -36,6 +36,7 @@ impl Lab for Process {
     type Bug = bugs::Bug;
 
     const INFO: &LabInfo = &build::INFO;
+    /// Planted bugs, each with its scenario keyword and description.
     const BUGS: &[(bugs::Bug, &str, &str)] = bugs::BUGS;
     const FORMAT: Formatters<Self> = Formatters {
         state: inspect::state_fields,
@@ -46,7 +47,9 @@ impl Lab for Process {
         timer: display::timer,
         request: display::request,
         event: display::event,
+        // The name under which a scenario's `when` can wait for an event.
         trigger: display::trigger,
+        // The mark that an event leaves on the timeline.
         marker: display::marker,
     };
 }

@@ -44,17 +44,18 @@ tagged!(GeneratorEvent {
     19 Stalled(reason),
 });
 
-/// The result of one tick.
+/// The IDs that a generator issued in one tick of its `NextBatch` timer.
 #[derive(Clone, Debug, Hash)]
 pub struct IdBatch {
     pub scheme: IdScheme,
     pub worker_id: u32,
-    /// Entries per page of the model index that receives the IDs.
+    /// Entries per page of the simulated database index into which the IDs are inserted.
     pub page_capacity: u32,
     /// In generation order.
     pub ids: Vec<u128>,
+    /// The number of IDs refused in this tick, for example because the clock went backwards.
     pub rejected: u32,
-    /// Requests newly deferred in this tick.
+    /// The number of IDs newly postponed in this tick until the clock advances.
     pub deferred: u32,
 }
 

@@ -14,13 +14,14 @@ use shardlab_runtime::metric::CommonMetrics;
 pub struct IdMetrics {
     pub generated: u64,
     pub collisions: u64,
+    /// A trace event's sequence number, like the other `first_*_event` fields.
     pub first_collision_event: Option<u32>,
     /// IDs smaller than an earlier one.
     pub out_of_order: u64,
     pub first_out_of_order_event: Option<u32>,
     pub rejected: u64,
     pub first_rejection_event: Option<u32>,
-    /// Requests that were deferred.
+    /// Requests that had to wait for the clock to advance.
     pub deferred: u64,
     /// IDs that encode their generator's worker ID.
     pub traceable: u64,
@@ -75,6 +76,7 @@ impl MetricsCollector for IdMetrics {
         }
     }
 
+    /// The trace event that best explains a metric.
     fn evidence(&self, metric: &str, _: &CommonMetrics) -> Option<u32> {
         match metric {
             "collisions" => self.first_collision_event,
@@ -114,6 +116,7 @@ impl MetricsCollector for IdMetrics {
                 Number::time(max_of(|metrics| metrics.max_time_error_millis).saturating_mul(1_000))
             }
             "splits" => Number::count(sum(|metrics| metrics.leaves.splits())),
+            // Mean number of distinct leaf pages that a fixed-size window of inserts writes to.
             "leaves-touched" => {
                 Number::ratio(max_of(|metrics| metrics.leaves.touched_per_window()) as i64)
             }

@@ -22,7 +22,7 @@ pub struct Spec {
     pub rate_millionths: u64,
     /// Total requests across all nodes.
     pub request_count: u32,
-    /// Entries per index page.
+    /// Entries per page of the simulated index into which the generated IDs are inserted.
     pub page_capacity: u32,
     pub on_clock_regression: ClockRegressionPolicy,
 }
@@ -71,6 +71,7 @@ impl Spec {
                 reader.accept("of");
                 self.page_capacity = reader.count("a page capacity", 2, MAX_PAGE_CAPACITY)? as u32;
             }
+            // This option sets what a generator does when its clock moves backwards.
             "backwards" => {
                 reader.next_token();
                 let Some(token) = reader.next_token() else {

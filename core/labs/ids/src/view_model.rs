@@ -21,6 +21,9 @@ pub fn generators(session: &Session, cluster: usize) -> Option<GeneratorsView> {
 pub fn recent_ids(session: &Session) -> Vec<(String, String)> {
     let clusters = session.views().filter_map(inspect::generators);
     clusters
-        .filter_map(|cluster| Some((cluster.name, cluster.last_ids.into_iter().next()?.1)))
+        .filter_map(|cluster| {
+            let (_node_name, id) = cluster.last_ids.into_iter().next()?;
+            Some((cluster.name, id))
+        })
         .collect()
 }

@@ -188,7 +188,7 @@ impl PlacementAnalyzer {
             after_leave.leave(*first);
         }
         let moved = |placement: PlacementMap| {
-            let owners = self.reassign(placement).1;
+            let (_, owners) = self.reassign(placement);
             let moved = owners
                 .iter()
                 .zip(self.owners.iter())
@@ -214,6 +214,7 @@ impl PlacementAnalyzer {
             job: None,
         };
         let placement = next.apply_to((*self.placement).clone())?;
+        // Matters only for jump hashing, where removing any other bucket moves extra keys.
         let is_last_bucket = match (change, &*self.placement) {
             (PlacementChange::Leave(name), PlacementMap::Jump(jump)) => {
                 jump.last().is_some_and(|node| self.name(node) == &**name)
@@ -291,6 +292,7 @@ impl PlacementAnalyzer {
                 share,
             })
             .collect();
+        // The report refers to members by position, and to a removed node as `ids.len()`.
         let mut indexes = alloc::vec![ids.len() as u32; self.names.len()];
         for (index, node) in (0..).zip(&ids) {
             indexes[node.index()] = index;
@@ -352,7 +354,7 @@ impl PlacementAnalyzer {
                     nodes.dedup();
                     nodes.len() as u64
                 }
-                // Keys with the same first component are co-located; other queries go to every
+                // Keys that agree up to the first colon are co-located; other queries go to every
                 // node.
                 PlacementMap::List(_) | PlacementMap::Directory(_)
                     if first_part(from) == first_part(to) =>
@@ -384,6 +386,7 @@ impl PlacementAnalyzer {
             (1..count).all(|index| suffix(index - 1) <= suffix(index))
                 && suffix(0) < suffix(count - 1)
         };
+        // The prefix counts as random if at most half of the sorted neighbors share it.
         if same_prefix.count() * 2 > ordered.len() || !is_ascending() {
             return None;
         }
@@ -523,7 +526,8 @@ fn count_moves(before: &[NodeId], owners: &[NodeId], nodes: usize) -> (Vec<u32>,
 /// Whether the expected key movement has a closed form.
 fn has_formula(strategy: &Strategy, before: usize, after: usize) -> bool {
     match strategy {
-        // Removing an inner node reweights the branches above its replacement.
+        // In tree-based rendezvous hashing, removing an inner node reweights the branches above its
+        // replacement.
         Strategy::Skeleton { .. } => after >= before,
         // Exceeding the capacity doubles it and reassigns all keys.
         Strategy::Anchor { capacity } => after <= before.max(*capacity as usize),
@@ -563,6 +567,7 @@ fn expected_movement(
         Strategy::Modulo => fraction(old.max(new) - 1, old.max(new)),
         // The last node takes over the removed bucket's number, so its own keys move too.
         Strategy::Jump if new < old && !is_last_bucket => {
+            // The fraction is 1/n for the removed bucket, plus (n-2)/(n-1) of the last one's 1/n.
             fraction(2 * old - 3, old * (old - 1).max(1))
         }
         Strategy::Jump | Strategy::MultiProbe { .. } | Strategy::Anchor { .. } => {

@@ -3,4 +3,5 @@
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Bug {}
 
+/// Each planted bug with its scenario keyword and description.
 pub const BUGS: &[(Bug, &str, &str)] = &[];

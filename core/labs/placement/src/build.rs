@@ -1,5 +1,6 @@
-//! Builds a placement analysis from a scenario. Only the analyzer is simulated; storage nodes are
-//! just names.
+//! Builds a placement analysis from a scenario. The analysis computes which node owns each key, and
+//! how many keys move when the topology changes. One simulated process, the analyzer, does that
+//! work; storage nodes are just names.
 
 use super::report::PlacementChange;
 use super::{Process, Request, Spec, keywords};
@@ -81,6 +82,7 @@ impl Setup for Spec {
         builder: &mut Builder<'_, Process>,
     ) {
         let placement_change = match change {
+            // A node that joins as a non-voting learner owns no keys.
             TopologyChange::Join(joining) if !joining.is_voter => return,
             TopologyChange::Join(joining) => {
                 PlacementChange::Join { name: joining.short_name.clone(), weight: joining.weight }
@@ -112,7 +114,8 @@ impl ClusterSyntax for Spec {
         };
         reader.accept(",");
         let (mut spec, mut common) = (Self::default(), CommonConfig::new(strategy));
-        strategy::parse_options(reader, &mut common, false, |reader, _| spec.parse_option(reader))?;
+        let is_simulated = false;
+        strategy::parse_options(reader, &mut common, is_simulated, |reader, _| spec.parse_option(reader))?;
         Ok((spec, common))
     }
 }

@@ -1,4 +1,6 @@
 //! Human-readable descriptions of placement changes.
+//!
+//! The lab analyzes key placement offline, so its `Message` and `Timer` enums are empty.
 
 use super::message::{AnalyzerEvent, Message, Request, Timer};
 use super::report::{PlacementChange, PlacementReport};
@@ -45,7 +47,7 @@ pub fn describe_change(report: &PlacementReport) -> String {
     }
 }
 
-/// Omits the moved keys, which differ between analyses of the same change.
+/// Omits the moved keys, so that the label is the same for every strategy being compared.
 fn change_label(report: &PlacementReport) -> String {
     match &report.change {
         PlacementChange::Initial => {
@@ -58,6 +60,7 @@ fn change_label(report: &PlacementReport) -> String {
         PlacementChange::Join { name, .. } => format!("{name} joins"),
         PlacementChange::Leave(name) => format!("{name} leaves"),
         PlacementChange::Weight { name, weight } => {
+            // Weights are stored in hundredths.
             format!("{name} is reweighted to {}.{:02}", weight / 100, weight % 100)
         }
         PlacementChange::Split(at) => format!("split at {at}"),
@@ -76,7 +79,7 @@ pub fn event(event: &AnalyzerEvent, _: &NodeTable) -> EventDescription {
     }
 }
 
-/// This lab has no `when` triggers.
+/// No event of this lab can fire a scenario's `when <node> <event>` statement.
 #[must_use]
 pub fn trigger(event: &AnalyzerEvent, _: NodeId) -> Option<(&'static str, NodeId)> {
     match event {

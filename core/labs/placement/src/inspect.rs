@@ -1,4 +1,5 @@
-//! Node inspector content for the placement analyzer.
+//! Node inspector content for the placement analyzer: a single diskless process that computes which
+//! node would own each key.
 
 use super::Process;
 use super::display::describe_report;

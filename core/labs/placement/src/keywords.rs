@@ -1,4 +1,4 @@
-//! Scenario keywords of this lab, with their help texts.
+//! Scenario keywords of the placement lab, with their help texts.
 
 use shardlab_base::text::KeywordDoc;
 

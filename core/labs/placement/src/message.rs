@@ -1,4 +1,7 @@
-//! Requests and trace events of the analyzer, which has no messages, timers or disk.
+//! Requests and trace events of the placement analyzer. It has no messages, timers or disk writes,
+//! so the types that the simulator requires for them are empty.
+//!
+//! `tagged!` implements `Hash` with fixed variant numbers, which keep trace hashes stable.
 
 use super::report::{PlacementChange, PlacementReport};
 use alloc::rc::Rc;

@@ -1,4 +1,8 @@
 //! Metrics derived from the latest placement report.
+//!
+//! A report describes how a placement strategy distributes keys after a change of nodes. `hottest`
+//! is the share of the most frequent key, and `fan-out` the mean number of nodes per range query.
+//! A metric's *evidence* is the sequence number of the trace event that explains it.
 
 use super::message::AnalyzerEvent;
 use super::report::PlacementReport;
@@ -57,6 +61,7 @@ impl MetricsCollector for PlacementMetrics {
         match metric {
             "keys" => Some(Number::count(keys)),
             "share" => Some(Number::fraction(fraction_millionths(keys, u64::from(report.keys)))),
+            // The node's fraction of the key space, as opposed to its share of the actual keys.
             "arc" => Some(Number::fraction(i64::from(load.share))),
             _ => None,
         }
@@ -89,6 +94,7 @@ impl MetricsCollector for PlacementMetrics {
             }
             "expected-moved" => (&|report| report.total_expected_ppm as i64, DisplayUnit::Percent),
             "fan-out" => {
+                // Converts thousandths to millionths.
                 (&|report| i64::from(report.effective_fan_out()) * 1_000, DisplayUnit::Ratio)
             }
             "memory" => (&|report| to_millionths(report.routing_bytes), DisplayUnit::Bytes),

@@ -1,4 +1,5 @@
-//! Read-cost attribution. This lab sends no messages.
+//! Every lab must classify its messages so that they can be counted toward the cost of client
+//! reads. This lab sends none: `Message` is an empty enum.
 
 use super::{AnalyzerEvent, Message, Process};
 use shardlab_runtime::lab::{MessageRole, ReadAttribution};

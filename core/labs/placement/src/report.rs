@@ -29,6 +29,7 @@ pub enum PlacementChange {
     },
 }
 
+// Implements `Hash` with an explicit tag per variant, which keeps trace hashes stable.
 tagged!(PlacementChange {
     0 Initial,
     1 Join { name, weight },
@@ -66,6 +67,7 @@ pub struct PlacementReport {
     pub removed_node: Option<Rc<str>>,
     /// Mean number of nodes per range query, in thousandths.
     pub fan_out: u32,
+    /// Size of the metadata needed to route a key to its node.
     pub routing_bytes: u64,
     /// Estimated number of distinct keys.
     pub distinct: u64,

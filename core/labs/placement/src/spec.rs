@@ -1,4 +1,6 @@
 //! Strategy-independent options of the `place` statement: `scans of 1%`.
+//!
+//! `place` computes where a strategy puts each key, without simulating any nodes.
 
 use super::analyzer::AnalyzerConfig;
 use alloc::rc::Rc;
@@ -31,6 +33,7 @@ impl Spec {
         Ok(true)
     }
 
+    /// `nodes` holds each node's name and weight, where 100 is the default weight.
     #[must_use]
     pub fn analyzer_config(
         &self,

@@ -1,4 +1,7 @@
 //! Owned, serializable data for this lab's UI.
+//!
+//! An *analysis* is a cluster that computes where a placement strategy puts a set of keys. A
+//! *change* alters its topology, for example by adding or removing a node.
 
 use crate::{Process, views};
 use alloc::string::{String, ToString};
@@ -41,13 +44,13 @@ pub fn sample_keys(session: &Session, cluster: usize, limit: usize) -> Vec<Sampl
     views::sample_keys(session.cluster_nodes(cluster), limit)
 }
 
-/// The last change of each analysis up to the current time.
+/// The keys moved by each analysis's last change before the current playback time.
 #[must_use]
 pub fn moves(session: &Session) -> Vec<KeyMovement> {
     session.views().filter_map(last_moves).collect()
 }
 
-/// The last change of each analysis in the computed part of the run.
+/// Like `moves`, but as of the furthest time simulated, which may be ahead of playback.
 #[must_use]
 pub fn final_moves(session: &Session) -> Vec<KeyMovement> {
     session.final_views().filter_map(last_moves).collect()

@@ -1,4 +1,7 @@
 //! UI views of a placement analysis, and the strategy comparison table.
+//!
+//! A placement analysis computes where a strategy puts a set of keys, and how many of them move
+//! on a *change* of topology, such as a node joining or leaving.
 
 use super::analyzer::PlacementAnalyzer;
 use super::display::describe_change;
@@ -130,9 +133,11 @@ fn analyzer(cluster: ClusterView<'_, PlacementAnalyzer>) -> Option<&PlacementAna
     cluster.nodes().find_map(|node| cluster.machine(node))
 }
 
+/// Source name, destination name and key count of each move in the last change.
 #[must_use]
 pub fn named_moves(report: &PlacementReport) -> Vec<(String, String, u32)> {
     let name = |index: u32| {
+        // The index just past `report.nodes` denotes the removed node.
         let load = report.nodes.get(index as usize).map(|load| &load.name);
         load.or(report.removed_node.as_ref()).map_or_else(String::new, ToString::to_string)
     };
@@ -252,6 +257,7 @@ pub fn comparison_row(cluster: ClusterView<'_, PlacementAnalyzer>) -> Option<Com
             number(spread, DisplayUnit::Ratio),
             number(i64::from(moved_on_join), DisplayUnit::Percent),
             number(i64::from(moved_on_leave), DisplayUnit::Percent),
+            // The fan-out is in thousandths.
             number(i64::from(report.effective_fan_out()) * 1_000, DisplayUnit::Ratio),
             number(report.routing_bytes as i64 * 1_000_000, DisplayUnit::Bytes),
         ],

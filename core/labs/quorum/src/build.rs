@@ -1,4 +1,7 @@
 //! Builds a quorum cluster from a scenario and preloads its disks.
+//!
+//! `Spec` holds the options of a scenario's `quorum` statement. It implements the traits through
+//! which the runtime parses, builds, drives and inspects the cluster.
 
 use super::layout::{Layout, NODE_WEIGHT, VNODES};
 use super::record::Record;
@@ -162,6 +165,7 @@ impl ClusterSyntax for Spec {
         }
     }
 
+    /// This lab's sections of the scenario language reference.
     fn chapters() -> Vec<ReferenceSection> {
         let option_example = |(keyword, description): KeywordDoc| {
             let example = ReferenceSection::example((keyword, description));
@@ -218,6 +222,8 @@ impl RequestHooks for Spec {
             ClientOperation::Put(key, value) => {
                 Request::Put(key.clone(), Box::new(value.clone()), None)
             }
+            // Scans and operations with a `mode` (here, a consistency level) arrive as batches of
+            // one. Larger batches are unsupported.
             ClientOperation::Batch(ops, mode) => {
                 let [Op { kind, key, value, .. }] = &**ops else { return None };
                 if let (OpKind::Scan(count), None) = (kind, mode) {
@@ -257,6 +263,7 @@ impl InspectionHooks for Spec {
         Some(KeyLocation { position: key.position(), steps, owners })
     }
 
+    /// Short status labels that the page draws at a node.
     fn badges(process: &Process) -> Vec<String> {
         inspect::badges(process)
     }

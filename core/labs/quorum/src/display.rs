@@ -123,6 +123,8 @@ pub(super) fn node_names(ids: &[NodeId], nodes: &NodeTable) -> String {
     names.join(", ")
 }
 
+/// Notable events go in the timeline's `Protocol` lane; routine ones join messages and disk I/O in
+/// the `Network` lane.
 #[must_use]
 pub fn event(event: &QuorumEvent, nodes: &NodeTable) -> EventDescription {
     let name = |node: &NodeId| nodes.name(*node);
@@ -244,7 +246,7 @@ pub fn event(event: &QuorumEvent, nodes: &NodeTable) -> EventDescription {
     EventDescription::new(lane, kind, text)
 }
 
-/// The `when` trigger that an event fires, and the node that it concerns.
+/// The keyword by which a scenario's `when` statement awaits an event, and the node concerned.
 #[must_use]
 pub fn trigger(event: &QuorumEvent, node: NodeId) -> Option<(&'static str, NodeId)> {
     Some(match event {
@@ -270,6 +272,7 @@ pub fn trigger(event: &QuorumEvent, node: NodeId) -> Option<(&'static str, NodeI
     })
 }
 
+/// Whether the timeline marks an event; `WithNode` puts the node's name in the marker's label.
 #[must_use]
 pub fn marker(event: &QuorumEvent) -> TimelineMarker {
     match event {

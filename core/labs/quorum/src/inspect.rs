@@ -1,4 +1,7 @@
-//! Builds view models from the state of a quorum cluster.
+//! Builds view models from the state of a Dynamo-style quorum cluster.
+//!
+//! A record's `cells` hold its concurrent values (siblings) and their causal context.
+//! `ClusterView::machine` returns a node's in-memory state, or `None` while the node is down.
 
 use super::display::{format_record, format_values, node_names};
 use super::node::{MERKLE_DEPTH, NodeConfig};
@@ -51,6 +54,7 @@ pub fn disk_summary(_: &Config, disk: &Durable) -> Option<String> {
     ))
 }
 
+/// Short status labels shown next to a node.
 #[must_use]
 pub fn badges(process: &Process) -> Vec<String> {
     let Process::Node(node) = process else { return Vec::new() };
@@ -247,6 +251,7 @@ pub fn most_divergent_key(cluster: ClusterView<'_, Process>) -> Option<String> {
             let stored = stored.and_then(|stored| stored.get(&record.key));
             stored.is_some_and(|stored| stored == record)
         };
+        // 0 if the replicas agree, 1 if a single value differs among them, else the sibling count.
         let divergence = match sibling_count {
             0 | 1 if layout.preference_list(&record.key).replicas.iter().all(has_same_record) => 0,
             sibling_count => sibling_count,

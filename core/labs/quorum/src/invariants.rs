@@ -22,7 +22,8 @@ use shardlab_base::number::pluralize;
 use shardlab_base::{NodeId, NodeTable, Time};
 use shardlab_runtime::lab::CheckInput;
 use shardlab_runtime::lab::Invariant;
-/// No separate monitor: `QuorumMetrics` drives the checker.
+/// Other labs check invariants in a monitor type. Here `QuorumMetrics` owns the `QuorumChecker` and
+/// feeds it events, so the monitor is a placeholder.
 pub use shardlab_runtime::lab::NoMonitor;
 use shardlab_storage::{CowMap, Key};
 use state::{KeyState, PendingOp};
@@ -104,7 +105,7 @@ pub struct InvariantCoverage {
     pub lost_copies: u64,
     /// Acknowledged writes that lost every copy to disk faults; not a violation.
     pub excused_lost_writes: u64,
-    /// Times a key converged after diverging for at least `MIN_DIVERGENCE`.
+    /// Times a key converged after diverging for at least `MIN_DIVERGENCE` (100 ms).
     pub reconverged: u64,
     /// Reads required to observe a delete.
     pub reads_after_delete: u64,
@@ -152,7 +153,7 @@ impl QuorumChecker {
             .map(|it| it.seq)
     }
 
-    /// Keys whose replicas disagree, with each replica's values.
+    /// Keys whose replicas disagree, with each replica's sibling values (`Cells`).
     pub fn divergent_keys(&self) -> impl Iterator<Item = (&Key, &[(NodeId, Rc<Cells>)])> {
         let divergent_keys = self.keys.iter().filter(|state| state.divergent_since.is_some());
         divergent_keys.map(|state| (&state.key, &*state.holders))
@@ -254,7 +255,8 @@ impl QuorumChecker {
     pub fn observe(&mut self, node: NodeId, at: Time, seq: u32, event: &QuorumEvent) {
         match event {
             QuorumEvent::ReadInvoked { op, key, required } => {
-                self.on_invoke((node, *op), key, None, (*required, false));
+                let (write_version, counts_hints) = (None, false);
+                self.on_invoke((node, *op), key, write_version, (*required, counts_hints));
             }
             QuorumEvent::WriteInvoked(write) => {
                 self.on_invoke(
@@ -265,6 +267,7 @@ impl QuorumChecker {
                 );
             }
             QuorumEvent::VersionRaised { op, version } => {
+                // A delete raises its version above the one that its preliminary read returned.
                 if let Some(pending) = self.pending.get_mut(&(node, *op)) {
                     pending.write_version = Some(*version);
                 }

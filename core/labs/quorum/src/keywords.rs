@@ -49,7 +49,7 @@ pub const NEGATABLE_OPTIONS: &[KeywordDoc] = &[
 pub const COMMANDS: &[KeywordDoc] =
     &[("repair", "run anti-entropy with all peers immediately: repair n2")];
 
-/// Triggers for `when`.
+/// Events that can trigger a scenario's `when` statement.
 pub const EVENTS: &[KeywordDoc] = &[
     ("hinted", "a node stores a hint for an unreachable replica"),
     ("hint-delivered", "a hint is delivered to its replica"),

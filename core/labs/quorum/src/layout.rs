@@ -26,6 +26,7 @@ pub struct Layout {
 
 impl Layout {
     /// Divides `copies` evenly among the regions; the lowest-numbered regions get the remainder.
+    /// `copies` is the replication factor, and `nodes` holds each node's ID, name and location.
     #[must_use]
     pub fn new(nodes: &[(NodeId, Rc<str>, NodeLocation)], copies: usize) -> Self {
         let (mut ring, mut locations) = (Ring::new(VNODES), BTreeMap::new());

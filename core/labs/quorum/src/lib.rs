@@ -15,7 +15,8 @@
 //! Unlike Dynamo, membership is fixed, reads never consult hints, and there is no gossip: failures
 //! are detected by timeouts alone.
 //!
-//! Invariant: machines see only their inputs, never another machine, the simulator or the trace.
+//! Invariant: a node's state machine sees only its inputs, never another node, the simulator or
+//! the trace.
 #![no_std]
 
 extern crate alloc;

@@ -32,9 +32,10 @@ pub enum Config {
 #[derive(Clone, Debug, Default)]
 pub struct Durable {
     pub records: CowMap<Record>,
-    /// Hints by ID.
+    /// Hinted handoff: writes held for unreachable replicas, by hint ID.
     pub hints: BTreeMap<u64, Hint<Record>>,
-    /// The disk was wiped and is not yet rebuilt. Models the absence of an initialization marker.
+    /// The disk was wiped and its records are not yet rebuilt from peers. A real node would detect
+    /// this by a missing initialization marker.
     pub wiped: bool,
 }
 

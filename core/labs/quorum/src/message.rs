@@ -2,6 +2,10 @@
 //!
 //! `op` is a client's operation ID. `token` correlates a request between nodes with its reply.
 //! A `Dot` identifies a write by its writer and a counter, as in dotted version vectors.
+//! A `Cell` is one version of a key, `Cells` are its concurrent versions (siblings), and a `Record`
+//! is a key with its cells.
+//!
+//! `tagged!` implements `Hash` with fixed variant tags, which keeps trace hashes stable.
 
 use super::record::{CELL_OVERHEAD_BYTES, Cell, Cells, DOT_BYTES, Record, cells_bytes};
 use alloc::boxed::Box;
@@ -462,6 +466,7 @@ pub enum QuorumEvent {
         op: u32,
         replicas: Rc<[NodeId]>,
     },
+    /// A client gave up on an operation.
     Abandoned {
         op: u32,
     },
@@ -540,7 +545,7 @@ pub enum Write {
         hint_id: u64,
     },
     RemoveKey(Box<Key>),
-    /// Restores the initialization marker of a wiped disk.
+    /// Marks a wiped disk as rebuilt.
     RebuildComplete,
 }
 
@@ -557,4 +562,5 @@ impl Write {
 }
 
 /// Placeholder for `hint_target` in a `Replicate` message that is not a hint.
+/// `NodeId::WORLD` is a reserved ID that no replica has.
 pub const NO_HINT_TARGET: NodeId = NodeId::WORLD;

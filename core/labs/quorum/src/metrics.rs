@@ -1,4 +1,7 @@
 //! Per-cluster metrics derived from trace events.
+//!
+//! Events also update `common.ledger`, the runtime's record of which nodes hold each key as a
+//! replica or a hint. The `missed-reads` metric counts stale reads.
 
 use super::invariants::QuorumChecker;
 use super::message::{BootState, QuorumEvent, ReplicationReason};
@@ -134,6 +137,7 @@ impl MetricsCollector for QuorumMetrics {
             | QuorumEvent::Coordinated(_) => {}
         }
     }
+    /// Sequence number of the trace event that best explains the metric `name`.
 
     fn evidence(&self, name: &str, _: &CommonMetrics) -> Option<u32> {
         match name {
@@ -141,6 +145,7 @@ impl MetricsCollector for QuorumMetrics {
             _ => None,
         }
     }
+    /// Explains why the run never exercised the metric `name`, if it did not.
 
     fn vacuous_reason(&self, name: &str) -> Option<&'static str> {
         match name {

@@ -1,4 +1,8 @@
-//! A storage node, which acts as both replica and coordinator.
+//! A storage node of the leaderless quorum store, which acts as both replica and coordinator.
+//!
+//! A `Record` is a key with its `Cells`: the sibling values and their causal context. A key's *ring
+//! position* is its hash. A *rebuild* refills a wiped disk from peers, page by page. An
+//! *incarnation* lasts from one boot of the node to its next crash.
 //!
 //! Invariant: a node reports only durable state. A reply about a record with a pending disk write
 //! waits behind a fence: a barrier that delays a step's later effects until the disk has synced.
@@ -41,6 +45,7 @@ pub use anti_entropy::MERKLE_DEPTH;
 
 #[derive(Clone, Debug)]
 pub struct NodeConfig {
+    /// Assigns keys to replicas.
     pub layout: Rc<Layout>,
     pub spec: Spec,
     pub bugs: Rc<[Bug]>,
@@ -62,6 +67,7 @@ pub struct Node {
     scans: BTreeMap<u32, PendingScan>,
     /// IDs of the hints being delivered, by token.
     handoffs: BTreeMap<u32, u64>,
+    /// Tombstones that await confirmation from other nodes before they are removed.
     pending_purges: BTreeMap<u32, PendingPurge>,
     /// When this incarnation first saw each tombstone, by ring position.
     tombstone_since: BTreeMap<u64, Time>,
@@ -123,7 +129,8 @@ impl Node {
         let wiped = disk.wiped;
         ctx.trace(QuorumEvent::Booted(Box::new(BootState { records, hints, replicas, wiped })));
         node.schedule_handoff(ctx);
-        node.schedule_anti_entropy(true, ctx);
+        let is_first_round = true;
+        node.schedule_anti_entropy(is_first_round, ctx);
         node.schedule_gc(ctx);
         node.start_rebuild(disk, ctx);
         node
@@ -176,6 +183,7 @@ impl Node {
                 Timer::AntiEntropy => self.sync_with_next_peer(ctx),
                 Timer::TombstoneGc => self.collect_tombstones(ctx),
                 Timer::Rebuild => self.request_rebuild_pages(ctx),
+                // Only clients set these timers.
                 Timer::NextOp | Timer::Timeout { .. } => {}
             },
             Input::Request { id, request } => {
@@ -241,6 +249,7 @@ impl Node {
                 }
             },
             Message::ReplicateAck { token } => {
+                // The token belongs to at most one of these; the others ignore it.
                 self.on_replicate_ack(from, token, ctx);
                 self.on_hint_delivered(token, ctx);
                 self.on_tombstone_confirmed(from, token, ctx);
@@ -310,8 +319,8 @@ impl Node {
     ) -> Option<Record> {
         let existing = self.records.get(&record.key);
         let needs_copy = match reason {
-            // The sender counts on this copy, even of a tombstone that has expired by the local
-            // clock. A wiped disk may have held one of its few copies.
+            // Store even a tombstone that has expired by the local clock. The sender of a write or
+            // hint relies on this copy, and a rebuild may be restoring one of only a few copies.
             ReplicationReason::Write
             | ReplicationReason::Handoff
             | ReplicationReason::Hint

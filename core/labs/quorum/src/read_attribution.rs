@@ -1,4 +1,7 @@
 //! Attributes messages to the client reads that caused them.
+//!
+//! Each message has a share: the fraction of it that counts as the cost of reads. If a message
+//! `propagates`, the messages that it causes can inherit its share.
 
 use super::message::ReplicationReason;
 use super::{Message, Process, QuorumEvent};
@@ -25,6 +28,8 @@ impl ReadAttribution<QuorumEvent> for Process {
             | Message::ReadRangeReply { .. }
             | Message::ScanReply { .. } => MessageRole::Read,
             Message::Replicate { reason: ReplicationReason::Repair, .. } => {
+                // Read repair counts in full. Unlike `Read`, this role passes its share on, so the
+                // acknowledgement counts too.
                 MessageRole::Partial(FULL_SHARE)
             }
             Message::ReplicateAck { .. } => MessageRole::Inherit,

@@ -46,7 +46,7 @@ pub struct QuorumRouterConfig {
 #[derive(Clone, Debug)]
 pub struct QuorumRouteState {
     level: Option<ConsistencyLevel>,
-    /// `None` for reads and scans.
+    /// The versioned value to write and its dot; `None` for reads and scans.
     cell: Option<(Cell, Dot)>,
     context: VersionVector,
     /// A delete that must first read the key to obtain its causal context.
@@ -62,6 +62,7 @@ struct ObservedKey {
     key: Key,
     context: VersionVector,
     newest_version: Version,
+    /// Whether this client's last completed operation on the key was a read.
     read_since_write: bool,
 }
 
@@ -196,7 +197,8 @@ impl Router for QuorumRouter {
     const MAX_IN_FLIGHT: usize = 256;
     const MAX_QUEUED: usize = 0;
 
-    /// Operation IDs start at random, so that replies to an earlier incarnation do not match.
+    /// Returns the router and its first operation ID. IDs start at random, so that replies to an
+    /// earlier incarnation do not match.
     fn boot(config: &Rc<ClientConfig>, ctx: &mut ProcessContext<'_>) -> (Self, u32) {
         let nonce = ctx.rng.next_u64();
         let actor = Actor(StableHasher::of(&(ctx.id, nonce)));
@@ -254,6 +256,7 @@ impl Router for QuorumRouter {
             _ => (VersionVector::default(), Version(0)),
         };
         // Keep versions increasing within one instant and across backward clock jumps.
+        // A version is a timestamp followed by `VERSION_NODE_BITS` bits of the writer's ID.
         let timestamp = ctx.wall.0.max((self.last_version.0 >> VERSION_NODE_BITS) + 1);
         let version = Version::next(timestamp, ctx.id.0, newest_seen);
         if op.value.is_some() {

@@ -1,4 +1,7 @@
-//! Simulated cluster tests of client-visible behaviour under faults.
+//! Tests of the leaderless quorum store's client-visible behaviour under simulated faults.
+//!
+//! `Layout` assigns keys to replicas. A `Dot` is a write's unique ID, as in dotted version vectors,
+//! and `lww` replaces sibling values with last-write-wins.
 
 mod deletes;
 mod hints;
@@ -61,7 +64,8 @@ impl TestCluster {
             let (timeout, deadline) = (Duration::millis(150), Duration::seconds(1));
             let config = ClientConfig::new((timeout, deadline), router_config);
             let config = Config::Client(Rc::new(config));
-            world.add(100 + client, config, DiskProfile::default());
+            let rng_stream = 100 + client;
+            world.add(rng_stream, config, DiskProfile::default());
         }
         let (checker, events, replies) = (QuorumChecker::default(), Vec::new(), Vec::new());
         let mut cluster = Self { world, layout, nodes, checker, events, replies };
@@ -248,7 +252,7 @@ fn consistency_level_applies_per_operation() {
     let get = Request::Get(Key::new("x"), Some(ConsistencyLevel::Quorum));
     assert_eq!(cluster.execute(1, get), Outcome::Unknown);
     assert_eq!(
-        cluster.put_with_level(0, "x", "four", Some(ConsistencyLevel::Three)),
+        cluster.put_with_level(0, "x", "three", Some(ConsistencyLevel::Three)),
         Outcome::Unknown
     );
 }
@@ -267,8 +271,8 @@ fn read_then_write_resolves_siblings_after_partition() {
     cluster.with_world(|world, out| {
         world.partition(NetworkPartition { left, right, one_way: false }, out)
     });
-    cluster.put(0, "x", "left");
-    cluster.put(1, "x", "right");
+    cluster.put(0, "x", "majority");
+    cluster.put(1, "x", "minority");
     cluster.heal();
     cluster.run(Duration::seconds(4));
     assert!(cluster.get(0, "x").is_some());

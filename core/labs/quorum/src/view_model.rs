@@ -17,7 +17,8 @@ pub fn key_replicas(session: &Session, cluster: usize, key: &str) -> Option<KeyR
     )
 }
 
-/// The replicas of `key` in the first quorum cluster. An empty `key` selects the most divergent one.
+/// The replicas of `key` in the first quorum cluster. An empty `key` selects the key on which the
+/// replicas diverge most.
 #[must_use]
 pub fn inspected_key_replicas(session: &Session, key: &str) -> Option<KeyReplicasView> {
     let view = session.lab_clusters().next()?;
@@ -27,7 +28,7 @@ pub fn inspected_key_replicas(session: &Session, key: &str) -> Option<KeyReplica
     }
 }
 
-/// The pending hints of one cluster, grouped by holder and intended replica.
+/// One cluster's writes awaiting hinted handoff, grouped by holder and intended replica.
 #[must_use]
 pub fn hints(session: &Session, cluster: usize) -> Vec<HintView> {
     session

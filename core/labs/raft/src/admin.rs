@@ -47,6 +47,7 @@ pub(super) fn parse(
             let name = String::from(reader.word("a node name")?);
             (Vec::new(), RaftCommand::Transfer(name))
         }
+        // `campaign` or `snapshot`.
         _ => {
             let names = reader.names("node names, such as `n1 n2`")?;
             (

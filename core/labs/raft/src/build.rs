@@ -55,6 +55,7 @@ pub(crate) const INFO: LabInfo = LabInfo {
     events: keywords::EVENTS,
     examples: keywords::EXAMPLES,
     invariants: keywords::INVARIANTS,
+    // `expect agreement` checks all of this lab's other invariants.
     combined_invariant: "agreement",
     metrics: keywords::METRICS,
     is_consensus_group: true,
@@ -64,6 +65,7 @@ pub(crate) const INFO: LabInfo = LabInfo {
     operation_modes: READ_MODES,
     commands: keywords::COMMANDS,
     read_modes: READ_MODES,
+    // Commands that random fault schedules may issue.
     faults: &["transfer", "members", "snapshot", "campaign"],
     ..LabInfo::DEFAULT
 };
@@ -122,6 +124,7 @@ impl Setup for Spec {
         state
     }
 
+    /// Raft has no coordinator, so the first voter represents the cluster.
     fn coordinator(state: &RaftCluster) -> NodeId {
         state.initial_voters.first().copied().unwrap_or(NodeId::WORLD)
     }
@@ -193,6 +196,7 @@ impl ClusterSyntax for Spec {
             format!("at 1s    c1: get x by {keyword}{bound}")
         };
         let option_example = |(keyword, description): KeywordDoc| {
+            // An option's description ends in a colon and comma-separated examples.
             let example = description.rsplit(": ").next().unwrap_or_default();
             let example = example.split(',').next().unwrap_or_default();
             match keyword {
@@ -290,6 +294,7 @@ impl InspectionHooks for Spec {
 
 impl MetricHooks for Spec {}
 
+/// `join_as_voter` is `None` for an initial member and `Some(false)` for a joining learner.
 fn replica_config(
     spec: &Spec,
     state: &RaftCluster,

@@ -90,6 +90,7 @@ pub fn request(request: &Request) -> String {
 
 #[must_use]
 pub fn event(event: &ReplicaEvent, nodes: &NodeTable) -> EventDescription {
+    // Routine events go to the `Network` lane, which the event log hides by default.
     let (lane, kind, text) = match event {
         ReplicaEvent::Raft(event) => raft::display::describe_event(event, nodes),
         ReplicaEvent::Applied { index, is_duplicate, .. } => {
@@ -129,7 +130,7 @@ pub fn event(event: &ReplicaEvent, nodes: &NodeTable) -> EventDescription {
     EventDescription::new(lane, kind, text)
 }
 
-/// The `when` keyword that an event triggers, and the node concerned.
+/// The keyword by which a scenario's `when` statement reacts to the event, and the node concerned.
 #[must_use]
 pub fn trigger(event: &ReplicaEvent, node: NodeId) -> Option<(&'static str, NodeId)> {
     match event {

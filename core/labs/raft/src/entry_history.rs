@@ -81,7 +81,8 @@ impl<'a> EntryTracker<'a> {
         }
     }
 
-    /// Describes `event` if it concerns the tracked entry.
+    /// Describes `event` if it concerns the tracked entry. `is_leader` is whether the event's node
+    /// was last elected leader in the entry's term.
     fn describe_step(
         &mut self,
         event: &Event<Process>,
@@ -141,6 +142,7 @@ impl<'a> EntryTracker<'a> {
                 }))
             }
             (_, SimEventKind::Delivered { from }) if is_leader && !self.acked.contains(from) => {
+                // The cause of a delivery is the event that sent the message.
                 let SimEventKind::Sent { message, .. } = &trace.get(event.cause)?.kind else {
                     return None;
                 };

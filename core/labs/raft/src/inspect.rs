@@ -18,7 +18,7 @@ use shardlab_runtime::lab::{ClusterView, CommandGoal};
 
 pub use shardlab_raft::Role as RaftRole;
 
-/// Why an admin command has not completed, or `None` if it has.
+/// Why an admin command has not reached its `goal` (its intended result), or `None` if it has.
 #[must_use]
 pub fn pending_reason(cluster: ClusterView<'_, Process>, goal: &CommandGoal) -> Option<String> {
     let replica = |node: NodeId| match cluster.machine(node) {
@@ -75,7 +75,7 @@ pub struct ReplicaView {
     pub membership: MembershipStatus,
     /// Start and deadline of the election timer, in global simulation time.
     pub election_timer: Option<(Time, Time)>,
-    /// Earliest start and expiry of the leader lease, in global simulation time.
+    /// Start and expiry of the leader lease in global time. The start is derived from the expiry.
     pub lease: Option<(Time, Time)>,
     /// Responses received as a candidate, and whether each granted its vote.
     pub votes: Vec<(NodeId, bool)>,
@@ -163,6 +163,7 @@ pub struct LogEntryView {
     /// Description, such as `put x 1`.
     pub text: String,
     pub kind: EntryKind,
+    /// Hash of the entry.
     pub digest: u64,
 }
 

@@ -109,6 +109,7 @@ impl RaftMonitor {
         let is_replica =
             cluster.contains(node) && matches!(cluster.config(node), Some(Config::Replica(_)));
         let Some(disk) = cluster.durable(node).filter(|_| is_replica) else { return false };
+        // `Some` only if the disk has acknowledged writes that it has not synced.
         let acknowledged = cluster.acknowledged_durable(node);
         let disk = acknowledged.as_ref().unwrap_or(disk);
         let durable_index = match disk.corruption == Corruption::default() {

@@ -130,8 +130,10 @@ impl KvStore {
     }
 
     pub fn scan(&mut self, from: &Key, count: u16) -> Outcome {
-        let items = scan::scan_local(&mut self.items, (from, count), None, &|_| true);
-        Outcome::Rows(ScanRows::new(from, items, None, Vec::new()))
+        // The store is not sharded: it owns every key, and no scan continues elsewhere.
+        let (end_key, next_key, partitions) = (None, None, Vec::new());
+        let items = scan::scan_local(&mut self.items, (from, count), end_key, &|_| true);
+        Outcome::Rows(ScanRows::new(from, items, next_key, partitions))
     }
 
     /// Applies the command at log position `index`. Without `deduplicate`, retries execute again.
@@ -263,14 +265,13 @@ mod tests {
     #[test]
     fn retry_returns_cached_result() {
         let mut store = KvStore::default();
-        let append = |seq| (seq, make_op(OpKind::Append, "x", text("a"), None));
-        let (seq, first) = append(1);
-        let ApplyResult::Executed(result) = apply_one(&mut store, seq, first.clone()) else {
+        let append = make_op(OpKind::Append, "x", text("a"), None);
+        let ApplyResult::Executed(result) = apply_one(&mut store, 1, append.clone()) else {
             panic!("the command should execute")
         };
-        assert_eq!(apply_one(&mut store, seq, first.clone()), ApplyResult::Duplicate(result));
-        assert!(matches!(apply_one(&mut store, 2, append(2).1), ApplyResult::Executed(_)));
-        assert_eq!(apply_one(&mut store, 1, first), ApplyResult::Stale);
+        assert_eq!(apply_one(&mut store, 1, append.clone()), ApplyResult::Duplicate(result));
+        assert!(matches!(apply_one(&mut store, 2, append.clone()), ApplyResult::Executed(_)));
+        assert_eq!(apply_one(&mut store, 1, append), ApplyResult::Stale);
         let stored = store.get(&Key::new("x")).map(|item| item.value.format());
         assert_eq!(stored.as_deref(), Some("aa"));
     }

@@ -1,7 +1,7 @@
 //! The Raft lab: a replicated key-value store, with clients that retry and follow leader redirects.
 //!
-//! **Invariant:** a machine sees only its own inputs, never another machine's state, the world or
-//! the trace.
+//! **Invariant:** a node's state machine sees only its own inputs, never another node's state, the
+//! simulator or the trace.
 #![no_std]
 
 extern crate alloc;

@@ -40,6 +40,7 @@ pub enum Message {
     LeaveRequest,
 }
 
+// Implements `Hash` with fixed, arbitrary variant tags, which keeps trace hashes stable.
 tagged!(Message {
     16 Raft(payload),
     17 ClientRequest(payload),
@@ -168,10 +169,10 @@ pub enum Request {
 
 tagged!(Request {
     0 Get(payload),
-    1 Put(a, b),
+    1 Put(key, value),
     2 SetWorkload(payload),
     3 Leave,
-    7 Batch(a, b),
+    7 Batch(ops, read_mode),
     8 Admin(payload),
     9 Campaign,
     10 Compact,

@@ -45,7 +45,7 @@ impl MetricsCollector for RaftMetrics {
         &mut self,
         node: NodeId,
         at: Time,
-        _: u32,
+        _event_seq: u32,
         event: &ReplicaEvent,
         common: &mut CommonMetrics,
     ) {
@@ -60,6 +60,7 @@ impl MetricsCollector for RaftMetrics {
             }
             ReplicaEvent::Applied { items, is_duplicate, .. } => {
                 self.duplicate_commands += u64::from(*is_duplicate);
+                // The ledger tracks which nodes hold each key, to count lost and unavailable keys.
                 for item in items.iter() {
                     common.ledger.record_replica(node, item, at);
                 }

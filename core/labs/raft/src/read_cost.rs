@@ -1,4 +1,8 @@
 //! Attributes messages to reads, for the `messages-per-read` metric.
+//!
+//! A message's *share* is the fraction of it that is charged to reads. A message *propagates* its
+//! share if the messages that it causes inherit it, as an acknowledgement does from an append.
+//! A heartbeat round is charged to reads unless it is periodic: started by a timer or an election.
 
 use super::kv::Kv;
 use super::read_mode::ReadMode;
@@ -26,7 +30,9 @@ impl ReadAttribution<ReplicaEvent> for Process {
                 Body::ReadIndex { .. } | Body::ReadIndexReply { .. } => MessageRole::Read,
                 // Numbered heartbeat rounds confirm leadership for ReadIndex reads.
                 Body::Heartbeat { round: 1.., .. } => MessageRole::Round,
+                // An append is charged by the fraction of its entries that are reads.
                 Body::Append { entries, .. } => MessageRole::Partial(read_share(entries)),
+                // These inherit the share of the message that caused them.
                 Body::Heartbeat { .. }
                 | Body::HeartbeatReply { .. }
                 | Body::Appended { .. }

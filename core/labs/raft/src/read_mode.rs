@@ -25,6 +25,7 @@ pub enum ReadMode {
     Local,
 }
 
+// Assigns each variant a stable tag for the trace hash.
 tagged!(ReadMode {
     0 Log,
     1 Index,

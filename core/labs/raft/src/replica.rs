@@ -2,11 +2,11 @@
 //!
 //! Writes go through the log. Reads follow the request's `ReadMode`:
 //!
-//! - `state_machine`, `index` and `follower` are linearizable without clock assumptions.
-//! - `use_lease` is linearizable if clock drift is bounded.
-//! - `run_embedded` bounds staleness if clocks are synchronized.
-//! - `session` and `monotonic` give per-client guarantees only.
-//! - `local` can be arbitrarily stale.
+//! - `Log`, `Index` and `Follower` are linearizable without clock assumptions.
+//! - `Lease` is linearizable if clock drift is bounded.
+//! - `Within` bounds staleness if clocks are synchronized.
+//! - `Session` and `Monotonic` give per-client guarantees only.
+//! - `Local` can be arbitrarily stale.
 
 mod membership;
 
@@ -34,9 +34,10 @@ pub struct ReplicaConfig {
     pub join_as_voter: Option<bool>,
     /// Log size that triggers compaction.
     pub max_log_bytes: u64,
+    /// The store's contents before the first log entry.
     pub preloaded: Rc<[Item]>,
     pub options: KvOptions,
-    /// Enables the planted bug `LocalRead`.
+    /// Enables the planted bug `LocalRead`: reads are served without checking for staleness.
     pub skip_read_confirmation: bool,
 }
 
@@ -45,11 +46,13 @@ pub struct ReplicaConfig {
 struct PendingProposal {
     entry_id: EntryId,
     client: NodeId,
+    /// The request's sequence number within the client's session.
     op: u32,
 }
 
 #[derive(Clone, Debug)]
 struct PendingRead {
+    /// Identifies the ReadIndex request; zero if the read mode needs none.
     read_id: u64,
     client: NodeId,
     request: Rc<ClientRequest>,
@@ -174,7 +177,7 @@ impl Replica {
                 ctx.run_embedded(|raft_ctx| self.raft_mut().on_timer(timer, raft_ctx));
             }
             Input::Timer(Timer::MembershipRetry) => self.send_membership_request(ctx),
-            Input::Timer(Timer::Resend) => {}
+            // The other timers belong to clients.
             Input::Timer(_) => {}
             Input::WriteFailed(_) => return ctx.halt(),
             Input::Request { id, request } => {
@@ -215,6 +218,7 @@ impl Replica {
                 if self.raft().role() != Role::Leader =>
             {
                 let leader = self.raft().leader().filter(|leader| *leader != ctx.id);
+                // Membership requests have no sequence number, so `op` is a placeholder.
                 ctx.send(from, Message::NotLeader { op: 0, leader });
             }
             Message::JoinRequest { voter } => self.handle_membership_request(from, Some(voter)),

@@ -2,6 +2,8 @@
 //!
 //! Retries reuse the sequence number, so the store can deduplicate them. Reads that need no leader
 //! go to a random replica.
+//!
+//! An `op` of type `u32` is that sequence number, whereas an `Op` is one key-value operation.
 
 use super::kv::{ClientId, CommandResult};
 use super::machine::{Process, ProcessContext};
@@ -32,8 +34,9 @@ pub struct LeaderRouter {
     config: Rc<ClientConfig>,
     session: ClientId,
     target: Option<NodeId>,
-    /// Lower bound for read-your-writes; `last_seen_index` is the bound for monotonic reads.
+    /// Log index of this client's last write: the lower bound for read-your-writes.
     last_write_index: Index,
+    /// Highest log index in any reply: the lower bound for monotonic reads.
     last_seen_index: Index,
     value_cache: ValueCache,
 }
@@ -179,6 +182,7 @@ impl Router for LeaderRouter {
     ) -> Option<(u32, ResponseAction<CommandResult>)> {
         match message {
             Message::ClientReply { op, outcomes, index } => {
+                // Ignore replies to requests that are no longer in flight.
                 in_flight.get(&op)?;
                 self.last_seen_index = self.last_seen_index.max(index);
                 Some((op, ResponseAction::Complete(outcomes)))

@@ -97,7 +97,10 @@ impl Spec {
                         true => reader.duration("a lease duration")?,
                         // Leave a third of the minimum election timeout as a margin for clock
                         // drift.
-                        false => Duration(self.election_timeout.0.0 * 2 / 3),
+                        false => {
+                            let (min_timeout, _) = self.election_timeout;
+                            Duration(min_timeout.0 * 2 / 3)
+                        }
                     });
                 }
             }
@@ -176,7 +179,7 @@ impl Spec {
     /// Rejects inconsistent combinations after all options are parsed.
     pub fn validate(&self, reader: &mut Reader<'_, '_>) -> ParseResult<()> {
         match self.raft_config().validate() {
-            // A later line may allow this with `bug long-lease`.
+            // A later scenario line may allow a long lease by planting `bug long-lease`.
             Ok(()) | Err(RaftConfigError::LeaseTooLong) => Ok(()),
             Err(error) => reader.fail(format!("invalid Raft configuration: {}", error.message())),
         }
@@ -192,7 +195,7 @@ impl Spec {
     #[must_use]
     pub fn lease_drift_warning(&self, (slowest, fastest): (i32, i32)) -> Option<String> {
         let lease = self.lease?;
-        let min_timeout = self.election_timeout.0;
+        let (min_timeout, _) = self.election_timeout;
         let real_duration = |duration: Duration, drift_ppm: i32| {
             Duration(
                 duration.0.saturating_mul(1_000_000)
@@ -258,6 +261,7 @@ fn parse_election_timeout(reader: &mut Reader<'_, '_>) -> ParseResult<(Duration,
     };
     match parse_range(token.raw) {
         Some((low, high)) if low.unit == Unit::Time && high.unit == Unit::Time => {
+            // For a time, `millionths` holds microseconds.
             let duration = |micros: i64| Duration(u64::try_from(micros).unwrap_or(0));
             Ok((duration(low.millionths), duration(high.millionths)))
         }

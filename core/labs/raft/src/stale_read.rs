@@ -10,7 +10,8 @@ use shardlab_runtime::lab::{ExplanationStep, Process, TraceEvent as AnyTraceEven
 use shardlab_sim::{Event, NO_CAUSE, SimEventKind, Trace};
 use shardlab_storage::{Item, Key, Version};
 
-/// The steps that led to a stale read. Empty unless event `seq` completes one.
+/// The steps that led to a stale read. Empty unless event `seq` completes one. Each step's text is
+/// displayed after the name of its event's node.
 #[must_use]
 pub fn explain(history: TraceView<'_>, seq: u32) -> Vec<ExplanationStep> {
     try_explain(history, seq).unwrap_or_default()

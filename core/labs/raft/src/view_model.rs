@@ -1,4 +1,4 @@
-//! Owned, serializable data for this lab's UI.
+//! Owned, serializable data for the Raft lab's UI. Each cluster of the scenario is one Raft group.
 
 use crate::read_mode::ReadMode;
 use crate::{Process, entry_history, inspect};

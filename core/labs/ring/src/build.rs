@@ -204,13 +204,15 @@ impl ClusterSyntax for Spec {
             return reader.fail(format!("unknown cluster type `{keyword}`"));
         };
         if strategy.is_load_dependent() {
+            // A placement analysis computes where keys go without simulating a cluster.
             return reader.fail(String::from(
                 "`bounded` needs the load of every node, so it is only available as a placement \
                  analysis; use `place a: bounded, 10 nodes`",
             ));
         }
         let (mut spec, mut common) = (Self::default(), CommonConfig::new(strategy));
-        strategy::parse_options(reader, &mut common, true, |reader, common| {
+        let is_simulated = true;
+        strategy::parse_options(reader, &mut common, is_simulated, |reader, common| {
             Ok(spec.parse_option(reader)? || common.parse_timeout(reader)?)
         })?;
         Ok((spec, common))

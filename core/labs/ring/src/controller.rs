@@ -1,6 +1,12 @@
 //! The controller: owns the cluster map, detects failures by heartbeat and runs one topology change
 //! at a time.
 //!
+//! A change, or *task*, has three phases. In `Streaming`, the current owners copy keys to the next
+//! ones. In `Draining`, the new map is active and nodes confirm that they have adopted it. In
+//! `Settled`, former owners may clean up. Besides joins, leaves and weights, `Replace` removes a
+//! failed node and re-replicates its data, `Repair` brings returning members up to date, and `Edit`
+//! changes the partition table.
+//!
 //! Invariant: a map is durable before any node learns of it.
 
 use super::machine::{Process, ProcessContext};
@@ -80,8 +86,11 @@ impl ControllerState {
 #[derive(Clone, Debug)]
 struct NodeLiveness {
     last_seen: Time,
+    /// Changes when the node restarts; 0 until the node has reported it.
     incarnation: u64,
+    /// Changes when the node's disk is wiped.
     disk_id: u64,
+    /// `None` until the node has sent `Hello`.
     name: Option<Rc<str>>,
     failure_domain: FailureDomain,
 }
@@ -91,6 +100,7 @@ pub struct Controller {
     config: Rc<ControllerConfig>,
     persistent: ControllerState,
     liveness: BTreeMap<NodeId, NodeLiveness>,
+    /// Nodes that have not completed the current phase.
     pending_nodes: BTreeSet<NodeId>,
     /// Blocked tasks and their blockers as last traced, to avoid duplicate events.
     blocked_tasks: Vec<(TopologyTask, Vec<NodeId>)>,
@@ -158,8 +168,8 @@ impl Controller {
     /// The nodes last reported as blocking `task`.
     #[must_use]
     pub fn blockers_of(&self, task: &TopologyTask) -> Option<&[NodeId]> {
-        let entry = self.blocked_tasks.iter().find(|(other, _)| other == task)?;
-        Some(&entry.1)
+        let (_, blockers) = self.blocked_tasks.iter().find(|(other, _)| other == task)?;
+        Some(blockers)
     }
 
     /// Nodes that have not completed the current phase.
@@ -174,7 +184,8 @@ impl Controller {
             self.send_heartbeats(ctx);
         }
         if !matches!(input, Input::WriteFailed(_)) {
-            // No node may learn of a map that a controller crash could roll back.
+            // The fence holds back messages until earlier writes are durable: no node may learn of
+            // a map that a controller crash could roll back.
             ctx.fence();
         }
         match input {
@@ -387,6 +398,8 @@ impl Controller {
     fn update_member(&mut self, mut member: Member, ctx: &mut ProcessContext<'_>) {
         let cluster_map = self.persistent.cluster_map.clone();
         let (node, before) = (member.node, cluster_map.ownership.member(member.node));
+        // Versions are wall-clock timestamps, and no write under a map gets one below its floor.
+        // A member that is not serving has all writes before its `synced_until`.
         let mut version_floor = cluster_map.version_floor;
         if before.is_some_and(|before| before.disk_id != member.disk_id) {
             // A replaced or wiped disk lacks everything.
@@ -542,6 +555,7 @@ impl Controller {
         if self.all_caught_up && self.persistent.tasks.is_empty() {
             return;
         }
+        // Returning members are either `ready` for repair or `waiting` for the `blockers`.
         let recovery = readiness::plan_recovery(&cluster_map.ownership, &self.lost_nodes());
         self.all_caught_up = recovery.ready.is_empty() && recovery.waiting.is_empty();
         if !recovery.waiting.is_empty() {
@@ -603,6 +617,7 @@ impl Controller {
                 let blockers = readiness::blocking_nodes(&cluster_map.ownership, &next, &lost);
                 if blockers.is_empty() && !next.members().is_empty() {
                     self.persistent.tasks.remove(index);
+                    // Non-serving members may gain keys, so they will need a full catch-up.
                     return Some((task, next.with_sync_points_reset()));
                 }
                 blockers

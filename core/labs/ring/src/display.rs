@@ -1,4 +1,9 @@
-//! Formats messages, timers, requests and trace events for display.
+//! Formats the hash ring's messages, timers, requests and trace events for display.
+//!
+//! A *task* is a topology change, such as a join or an edit of the partition table. Keys are first
+//! *streamed* to their next owners. The new map then becomes active and is *draining* until all
+//! nodes have adopted it. Once it has *settled*, former owners *offer* their keys to the new owners
+//! to confirm that they can drop them. Node weights are in hundredths.
 
 use super::map::{MigrationPhase, TableEdit, TopologyTask};
 use super::message::{Message, Request, RingEvent, Timer};
@@ -181,7 +186,7 @@ pub fn event(event: &RingEvent, nodes: &NodeTable) -> EventDescription {
     EventDescription::new(lane, kind, text)
 }
 
-/// The `when` trigger that an event fires, and the node that it concerns.
+/// The keyword and node by which a scenario line such as `when n5 joined …` matches the event.
 #[must_use]
 pub fn trigger(event: &RingEvent, node: NodeId) -> Option<(&'static str, NodeId)> {
     Some(match event {
@@ -217,6 +222,7 @@ pub fn trigger(event: &RingEvent, node: NodeId) -> Option<(&'static str, NodeId)
     })
 }
 
+/// Whether the event is marked on the playback timeline.
 #[must_use]
 pub fn marker(event: &RingEvent) -> TimelineMarker {
     match event {

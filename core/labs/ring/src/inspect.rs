@@ -142,6 +142,7 @@ pub fn pending_reason(
             cluster_map.ownership.member(*node).is_some_and(|member| member.weight != *weight)
         }
         CommandGoal::Split(_) | CommandGoal::Merge(_) | CommandGoal::Move { .. } => {
+            // An edit is pending as long as applying it would still change the table.
             goal_edit(goal).is_some_and(|edit| cluster_map.ownership.edited(&edit).is_some())
         }
         CommandGoal::Lab(_) => false,
@@ -211,6 +212,7 @@ fn members(cluster_map: &ClusterMap) -> BTreeMap<NodeId, MemberView> {
         && !members.contains_key(joining)
     {
         let status = member_status(cluster_map, *joining);
+        // Weights are in hundredths, so 100 is the default.
         let member = MemberView { status, may_leave: false, weight: 100, share: 0 };
         members.insert(*joining, member);
     }
@@ -240,8 +242,9 @@ fn member_status(cluster_map: &ClusterMap, node: NodeId) -> MemberStatus {
 /// More segments than this cannot be drawn legibly.
 const MAX_SEGMENTS: usize = 512;
 
-/// Owner and length of each table segment. Adjacent slots with one owner are merged; range
-/// boundaries are preserved.
+/// Owner and length of each segment of a slot or range table. Adjacent slots with one owner are
+/// merged; every key range is a segment of length 1. Empty for strategies without such a table, or
+/// above `MAX_SEGMENTS`.
 fn segments(placement: &PlacementMap) -> Vec<(NodeId, u32)> {
     let mut segments: Vec<(NodeId, u32)> = Vec::new();
     if let PlacementMap::Range(range) = placement {
@@ -257,6 +260,7 @@ fn segments(placement: &PlacementMap) -> Vec<(NodeId, u32)> {
     if segments.len() > MAX_SEGMENTS { Vec::new() } else { segments }
 }
 
+/// The key transfers in progress between nodes, with their mean rates in bytes per second.
 fn streams(cluster: ClusterView<'_, Process>) -> Vec<StreamView> {
     let mut streams = Vec::new();
     for from in cluster.nodes() {

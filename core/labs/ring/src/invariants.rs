@@ -1,4 +1,4 @@
-//! The ring lab has only the shared invariants.
+//! Monitoring for the ring lab, which has no invariants beyond those shared by all labs.
 
 use super::{Process, RingEvent};
 use shardlab_runtime::lab::Monitor;

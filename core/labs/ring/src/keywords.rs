@@ -85,7 +85,7 @@ pub const METRICS: &[KeywordDoc] = &[
 
 pub const DURATION_METRICS: &[&str] = &["unavailable-time"];
 
-/// Empty: only the shared invariants apply.
+/// Empty: only the invariants common to all labs, such as `durable`, apply.
 pub const INVARIANTS: &[KeywordDoc] = &[];
 
 pub const SUGGESTED_EXPECTATION: &str = "expect durable";

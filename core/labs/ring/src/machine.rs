@@ -16,6 +16,7 @@ use shardlab_storage::{CowMap, Item};
 
 pub(super) type ProcessContext<'a> = Context<'a, Process>;
 
+/// A node of the ring lab, in one of its three roles.
 #[derive(Clone, Debug)]
 pub enum Process {
     Storage(Storage),
@@ -122,6 +123,7 @@ impl Machine for Process {
         }
     }
 
+    /// The part of `write` that reaches the disk if the node crashes in the middle of it.
     fn tear_write(write: Write, rng: &mut Rng) -> Option<Write> {
         match write {
             // A torn batch keeps a prefix. Single items are checksummed and therefore atomic.
@@ -138,6 +140,7 @@ impl Machine for Process {
         }
     }
 
+    /// Corrupts a random record. Returns false if the disk has none.
     fn corrupt(durable: &mut Durable, rng: &mut Rng) -> bool {
         let items: Vec<&Item> = durable.disk.items.iter().collect();
         if items.is_empty() {

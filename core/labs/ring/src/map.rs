@@ -29,8 +29,8 @@ pub struct Member {
     pub weight: u32,
     pub failure_domain: FailureDomain,
     pub status: RingMemberStatus,
-    /// The incarnation to which `status` applies, so that a restarted node ignores it; 0 for an
-    /// initial member's first boot.
+    /// The incarnation (boot) of the node to which `status` applies, so that a restarted node
+    /// ignores an earlier status; 0 for an initial member's first boot.
     pub incarnation: u64,
     /// Changes when the disk is replaced or wiped.
     pub disk_id: u64,
@@ -328,6 +328,7 @@ pub enum TableEdit {
     Assign { key: Rc<str>, node: NodeId },
 }
 
+// Implements `Hash` with fixed variant tags, which keeps trace hashes stable.
 tagged!(TableEdit {
     0 Split(key),
     1 Merge(key),
@@ -457,6 +458,8 @@ impl ClusterMap {
     /// Simulated wire size.
     #[must_use]
     pub fn bytes(&self) -> u64 {
-        16 + self.ownership.bytes() + self.next_ownership.as_ref().map_or(0, OwnershipMap::bytes)
+        const HEADER_BYTES: u64 = 16;
+        let next_bytes = self.next_ownership.as_ref().map_or(0, OwnershipMap::bytes);
+        HEADER_BYTES + self.ownership.bytes() + next_bytes
     }
 }

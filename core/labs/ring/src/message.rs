@@ -1,7 +1,10 @@
 //! Messages, timers, requests, trace events and disk writes of the ring lab.
 //!
 //! `op` is a client's operation ID; `request_id` correlates a request between nodes with its reply.
-//! `epoch` identifies a cluster map.
+//! `epoch` identifies a cluster map. A key's *owners* are the nodes that should hold its replicas.
+//! A *task* is a topology change, such as a join, that the controller carries out.
+//!
+//! `tagged!` implements `Hash` with fixed variant tags, which keeps trace hashes stable.
 
 use super::map::{SharedClusterMap, TableEdit, TopologyTask};
 use alloc::boxed::Box;
@@ -21,13 +24,14 @@ use shardlab_storage::{Item, Key, Value, Version};
 pub struct Hello {
     /// Determines the node's ring tokens.
     pub name: Rc<str>,
-    /// In hundredths.
+    /// Relative capacity, in hundredths.
     pub weight: u32,
     pub failure_domain: FailureDomain,
     /// Random ID chosen at startup.
     pub incarnation: u64,
     /// True only on an initial member's first boot.
     pub first_boot: bool,
+    /// Changes when the disk is wiped.
     pub disk_id: u64,
 }
 
@@ -96,7 +100,7 @@ pub enum Message {
     Streamed {
         epoch: u32,
     },
-    /// Storage node to controller: the new map is adopted.
+    /// Storage node to controller: the node has adopted the new map, which ends its draining phase.
     Drained {
         epoch: u32,
     },
@@ -294,7 +298,7 @@ pub enum Request {
     Leave,
     /// To a storage node: set its weight, in hundredths.
     Weight(u32),
-    /// To the controller.
+    /// To the controller: split, merge or reassign a partition.
     Edit(TableEdit),
     /// To the controller, on behalf of a node that cannot request the change itself.
     Change(TopologyTask),
@@ -360,7 +364,6 @@ pub enum Write {
     Item(Rc<Item>),
     Batch(Rc<Batch>),
     Drop(Rc<Vec<Key>>),
-    /// The controller's state.
     ClusterMap(Rc<super::controller::ControllerState>),
 }
 

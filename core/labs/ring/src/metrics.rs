@@ -1,4 +1,7 @@
 //! Per-cluster metrics derived from trace events.
+//!
+//! `common.ledger` tracks which nodes hold each key, to count lost and unavailable keys.
+//! `common.membership` records whether a node that joined or left is a member now.
 
 use super::map::TopologyTask;
 use super::message::RingEvent;
@@ -13,7 +16,7 @@ use shardlab_runtime::metric::CommonMetrics;
 pub struct RingMetrics {
     pub joins: u64,
     pub leaves: u64,
-    /// Splits, merges and moves of the table.
+    /// Completed splits, merges and moves of partitions in the placement table.
     pub edits: u64,
     /// Keys streamed, by source and destination.
     pub streamed: Rc<BTreeMap<(NodeId, NodeId), u32>>,
@@ -83,6 +86,7 @@ impl MetricsCollector for RingMetrics {
         }
     }
 
+    /// The sequence number of the trace event that best explains the metric `name`.
     fn evidence(&self, name: &str, common: &CommonMetrics) -> Option<u32> {
         match name {
             "lost" => common.first_lost_seq,

@@ -1,4 +1,7 @@
 //! Attributes messages to the client reads that caused them.
+//!
+//! `op` is the ID of a client operation. With `propagates: false`, further messages that a request
+//! causes are not charged to its operation.
 
 use super::{Message, Process, RingEvent};
 use shardlab_runtime::lab::{MessageRole, ReadAttribution};

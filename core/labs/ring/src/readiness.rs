@@ -1,12 +1,15 @@
-//! Decides when the map may change: a key never moves while its only up-to-date copies are
+//! Decides when ownership may change: a key never moves while its only up-to-date copies are
 //! unreachable.
 //!
 //! All serving owners acknowledge each write, so any of them is up to date. If none serves, only
 //! the last one to serve is. The controller does not know the keys, so it assumes that any set of
 //! members as large as the replication factor may own one.
 //!
-//! Invariant: a blocked change names its blockers. A replaced member is declared lost and blocks
-//! nothing.
+//! A member that is not serving has all writes acknowledged before its `synced_until` time. Zero
+//! means that it cannot vouch for its keys, for example after losing its disk.
+//!
+//! Invariant: a blocked change reports the nodes that it waits for. A replaced member is declared
+//! `lost` and blocks nothing.
 
 use super::map::{Member, OwnershipMap, RingMemberStatus};
 use alloc::vec::Vec;
@@ -27,7 +30,8 @@ pub(super) fn plan_recovery(map: &OwnershipMap, lost: &[NodeId]) -> RecoveryPlan
     let replicas = map.effective_replicas();
     let not_serving =
         || map.members().iter().filter(|member| member.status != RingMemberStatus::Serving);
-    // A suspected member that may be the last owner of some key to have served.
+    // A suspected member may be the last owner of some key to have served if a whole replica set
+    // can be formed from it and members that stopped serving no later.
     let may_have_served_last = |down: &&Member| {
         let no_fresher_count =
             not_serving().filter(|other| other.synced_until <= down.synced_until).count();
@@ -73,7 +77,7 @@ pub(super) fn blocking_nodes(
     let before = not_serving(map);
     let down: Vec<NodeId> = before.iter().copied().filter(|node| !lost.contains(node)).collect();
     let after = not_serving(next).iter().filter(|node| !lost.contains(node)).count();
-    // Lost nodes count in `before`: their keys may survive only on a node that is down.
+    // Lost nodes count in the old map: their keys may survive only on a node that is down.
     let every_key_has_serving_owner =
         before.len() < map.effective_replicas() && after < next.effective_replicas();
     if down.is_empty() || every_key_has_serving_owner { Vec::new() } else { down }
@@ -93,7 +97,8 @@ mod tests {
     fn map(replicas: usize, members: &[(RingMemberStatus, u64)]) -> OwnershipMap {
         let member = |(number, (status, synced_until)): (u32, &(RingMemberStatus, u64))| {
             let name = format!("n{number}").as_str().into();
-            let member = Member::new(NodeId(number), name, 100, FailureDomain::default());
+            let weight = 100;
+            let member = Member::new(NodeId(number), name, weight, FailureDomain::default());
             Member { status: *status, synced_until: *synced_until, ..member }
         };
         let members = (1..).zip(members).map(member).collect();

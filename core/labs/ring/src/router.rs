@@ -1,4 +1,7 @@
 //! Client-side routing by a cached cluster map.
+//!
+//! A key's serving owners are the nodes that own it and currently accept requests. In messages and
+//! timers, `op` is the ID of a client operation.
 
 use super::machine::{Process, ProcessContext};
 use super::map::{ClusterMap, SharedClusterMap};
@@ -31,6 +34,7 @@ pub struct RingRouter {
 /// Per-operation state that persists across retries.
 #[derive(Clone, Debug)]
 pub struct RingRouteState {
+    /// The item to write; `None` for a read.
     item: Option<Rc<Item>>,
     attempts: u32,
     /// Target of the last attempt; `None` before the first attempt and after a rejection.
@@ -108,7 +112,9 @@ impl Router for RingRouter {
     const MAX_QUEUED: usize = 0;
 
     fn boot(config: &Rc<ClientConfig>, _: &mut ProcessContext<'_>) -> (Self, u32) {
-        (Self { config: config.clone(), cluster_map: config.router.cluster_map.clone() }, 0)
+        let last_op_id = 0;
+        let cluster_map = config.router.cluster_map.clone();
+        (Self { config: config.clone(), cluster_map }, last_op_id)
     }
 
     fn client_timer(timer: Timer) -> Option<ClientTimer> {

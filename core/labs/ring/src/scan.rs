@@ -1,4 +1,7 @@
-//! Scan routing and execution. Client and node must use the same epoch.
+//! Scan routing and execution. Client and node must use the same epoch of the ownership map.
+//!
+//! Under range placement a scan visits one range at a time. Otherwise it goes to all members whose
+//! status is `Serving`, and each returns its part of the keys.
 
 use super::map::OwnershipMap;
 use alloc::rc::Rc;
@@ -43,11 +46,12 @@ pub(super) fn scan_local(
             == Some(&me)
     };
     let items = scan::scan_local(store, (from, count), next.as_ref(), &is_responsible);
+    // The node's ID identifies its part of a scatter-gather scan.
     ScanRows::new(from, items, next, [me.0].into())
 }
 
-/// The range table, if the primary of `from` is serving. Secondary replicas may differ from key to
-/// key.
+/// The range table, if placement is by range and the primary of `from` is serving. A secondary
+/// cannot scan the whole range, because secondaries may differ from key to key.
 fn range_table<'m>(map: &'m OwnershipMap, from: &Key) -> Option<&'m Range> {
     let PlacementMap::Range(range) = map.placement() else { return None };
     map.serves(*map.owners(from).as_slice().first()?).then_some(range)

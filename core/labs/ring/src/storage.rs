@@ -1,4 +1,7 @@
 //! A storage node: serves keys, replicates writes to the other owners and migrates data.
+//!
+//! `ctx.fence()` holds back later messages until all pending disk writes are durable. Before it
+//! drops keys that moved away, a node sends their owners an `Offer` of its versions; see `cleanup`.
 
 mod cleanup;
 mod migration;
@@ -29,7 +32,7 @@ pub struct StorageConfig {
     pub controller: NodeId,
     /// Determines the node's ring tokens.
     pub name: Rc<str>,
-    /// In hundredths.
+    /// Placement weight, in hundredths.
     pub weight: u32,
     pub failure_domain: FailureDomain,
     /// The initial cluster map.
@@ -41,6 +44,7 @@ pub struct StorageConfig {
 #[derive(Clone, Debug)]
 struct PendingWrite {
     client: NodeId,
+    /// The client's operation ID.
     op: u32,
     item: Rc<Item>,
     awaiting_acks: Vec<NodeId>,
@@ -71,10 +75,12 @@ pub struct Storage {
     incarnation: u64,
     /// Whether the disk shows this to be an initial member's first boot.
     first_boot: bool,
+    /// Identifies the disk's contents; a wiped or corrupted disk gets a new ID.
     disk_id: u64,
     /// False after a restart until a map arrives, since the configured one may be stale.
     has_map: bool,
     last_heartbeat: Time,
+    /// Topology changes that this node resends to the controller until the map reflects them.
     requested_tasks: Vec<TopologyTask>,
     pending: BTreeMap<u32, PendingWrite>,
     /// The last request ID. Starts at random, so that replies to an earlier incarnation do not
@@ -101,6 +107,7 @@ const HELLO_INTERVAL: Duration = Duration::millis(500);
 impl Storage {
     pub fn boot(config: &Rc<StorageConfig>, disk: &Disk, ctx: &mut ProcessContext<'_>) -> Self {
         let first_boot = disk.id == INITIAL_DISK_ID && !disk.has_booted;
+        // An unformatted disk has ID 0.
         let intact = disk.id != 0 && !disk.corrupted;
         let mut random_id = || ctx.rng.next_u64().max(INITIAL_DISK_ID + 1);
         let incarnation = random_id();
@@ -529,6 +536,7 @@ impl Storage {
             TopologyTask::Weight { weight, .. } => {
                 map.member(me).is_some_and(|m| m.weight != *weight)
             }
+            // `edited` is `None` once the edit is invalid or would change nothing.
             TopologyTask::Edit(edit) => map.edited(edit).is_some(),
             TopologyTask::Join { .. } | TopologyTask::Replace(_) | TopologyTask::Repair => false,
         });

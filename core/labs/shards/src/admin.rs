@@ -8,6 +8,8 @@ use shardlab_base::NodeId;
 use shardlab_base::text::reader::{ParseResult, Reader};
 use shardlab_storage::Key;
 
+/// `Pause`, `Resume` and `Cancel` act on the migration of a shard, given by name, index or key.
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ShardAdminCommand {
     Pause(Rc<str>),
@@ -21,6 +23,8 @@ pub enum ShardAdminCommand {
         drained: bool,
     },
 }
+
+/// Parses a shard name such as `s3`.
 
 pub fn parse_shard(target: &str) -> Option<ShardId> {
     target.strip_prefix('s')?.parse().ok().map(ShardId)
@@ -77,7 +81,8 @@ impl ShardAdminCommand {
                 });
             }
         };
-        Some(match initial_config.regions.is_some() && parse_shard(target).is_none() {
+        let is_range_sharded = initial_config.regions.is_some();
+        Some(match is_range_sharded && parse_shard(target).is_none() {
             // The shard ID is a placeholder: the controller resolves the key at apply time.
             true => ControllerCommand::ForKey(target.clone(), Rc::new(constructor(ShardId(0)))),
             false => constructor(resolve_shard(target, initial_config)),

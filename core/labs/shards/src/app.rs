@@ -1,5 +1,9 @@
 //! The replicated state machine. The controller and the data groups share one command type so that
 //! one Raft host can run both.
+//!
+//! The controller assigns shards to data groups in configurations numbered by *epoch*. A migration
+//! copies a shard from a *source* group to a *target* group. `tagged!` implements `Hash` with fixed
+//! variant numbers, which keeps trace hashes stable.
 
 use super::chunk::{InstalledShard, MigrationChunk};
 use super::configuration::{Configuration, ShardId};
@@ -142,6 +146,7 @@ impl Payload for ShardsApp {
     type Command = ShardCommand;
     type State = Rc<ReplicaState>;
 
+    /// Simulated size in the log. The constants stand for fixed-size fields.
     fn command_bytes(command: &ShardCommand) -> u64 {
         match command {
             ShardCommand::InitController(config) | ShardCommand::Adopt(config) => config.bytes(),
@@ -262,6 +267,7 @@ impl App for ShardsApp {
     }
 }
 
+/// `Err` holds a shard that this group does not serve.
 fn to_apply_result(result: Result<(ShardId, ExecResult), ShardId>) -> ApplyResult {
     match result {
         Ok((shard, ExecResult::Executed(outcome))) => {

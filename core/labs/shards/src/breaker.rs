@@ -1,7 +1,7 @@
-//! Per-group client circuit breaker.
+//! A client's circuit breakers, one per replica group.
 //!
-//! After consecutive timeouts, requests to a group fail fast so that they do not block the queue.
-//! After the cooldown one request may probe: a timeout reopens the breaker and a reply closes it.
+//! After consecutive timeouts, requests to a group fail fast so that they do not delay others.
+//! After the cooldown a request may probe: a timeout reopens the breaker and a reply closes it.
 
 use super::configuration::ReplicaGroup;
 use alloc::collections::BTreeMap;
@@ -29,7 +29,8 @@ impl CircuitBreaker {
         *latest = now;
     }
 
-    /// True after one timeout per replica or `threshold` timeouts, whichever is fewer.
+    /// Whether the router should fall back to the previous owners of the group's shards. True after
+    /// one timeout per replica or `threshold` timeouts, whichever is fewer, regardless of cooldown.
     pub(super) fn is_down(&self, group: &ReplicaGroup) -> bool {
         let limit = self.threshold.unwrap_or(u32::MAX).min(group.machines.len() as u32);
         self.timeouts.get(&group.id).is_some_and(|(count, _)| *count >= limit)

@@ -1,4 +1,7 @@
 //! Planted bugs that the invariant checkers must catch.
+//!
+//! The source and the target are the Raft groups between which a shard migrates. A region is a
+//! shard that holds a key range; a split moves its right half to a new region.
 
 use serde::{Deserialize, Serialize};
 

@@ -1,7 +1,8 @@
 //! Builds a simulated cluster from a scenario.
 //!
 //! Nodes are named n1, n2, ...: storage nodes first, then controllers. Groups are named g1, g2, ...
-//! A joining node brings a new group with a replica on that node.
+//! A joining node brings a new group with a replica on that node. A *region* is a shard that covers
+//! a key range, as in TiKV, except in `zones`, where it is geographic.
 //!
 //! The *ledger* is the runtime's record of who holds each key, used to check durability.
 
@@ -124,6 +125,7 @@ impl Capabilities for Spec {
 impl Setup for Spec {
     type Built = ClusterLayout;
     type Process = Process;
+    /// The staleness of a snapshot read.
     type Mode = Duration;
     type Command = ShardAdminCommand;
 
@@ -236,7 +238,9 @@ impl ClusterSyntax for Spec {
 
     fn chapters() -> Vec<ReferenceSection> {
         Vec::from([ReferenceSection::new("Sharded store", keywords::OPTIONS, |entry| {
-            let prerequisites = match entry.0 {
+            let (keyword, _) = entry;
+            // Options that the example needs in order to be valid.
+            let prerequisites = match keyword {
                 "split-size" | "split-load" | "versions" => "3 regions, ",
                 "reads" => "3 regions, versions 5s, ",
                 _ => "",
@@ -255,6 +259,7 @@ impl CommandHooks for Spec {
         keyword: &str,
         reader: &mut Reader<'_, '_>,
     ) -> ParseResult<(Vec<String>, ShardAdminCommand)> {
+        // The empty list of target nodes means all nodes.
         Ok((Vec::new(), admin::parse(keyword, reader)?))
     }
 
@@ -278,12 +283,15 @@ impl CommandHooks for Spec {
         };
         let controller_command =
             command.to_controller_command(&config.initial_config, &resolve_node)?;
+        // IDs increase with time, as in `apply_change`; here a hash breaks ties.
         let command_id = cluster.now().0 << 16 | StableHasher::of(&controller_command) & 0xffff;
         config
             .controllers
             .contains(&node)
             .then(|| Request::Controller { id: command_id, command: Rc::new(controller_command) })
     }
+
+    /// The command's node arguments, and whether each name must resolve to exactly one node.
 
     fn referenced_nodes(command: &ShardAdminCommand) -> (Vec<&str>, bool) {
         match command {
@@ -339,6 +347,7 @@ impl RequestHooks for Spec {
 }
 
 impl InspectionHooks for Spec {
+    /// The name `leader` resolves to the node that leads the most groups.
     fn leader_term(process: &Process) -> Option<u32> {
         let Process::Server(server) = process else { return None };
         Some(server.groups_led()).filter(|count| *count > 0)
@@ -460,6 +469,7 @@ impl Spec {
                 true => slots.map(|slot| machines[slot as usize % machines.len()]).collect(),
                 false => zones.place_replicas(slots.len(), machines, None, &load).into(),
             };
+            // Capacity is a relative weight in percent.
             groups.push(ReplicaGroup { id: GroupId(number), capacity: 100, machines, home: None });
         }
         let keys = || items.iter().map(|item| item.key.text()).collect();

@@ -5,8 +5,11 @@
 //! source derives the next chunk from it alone, so leader changes lose nothing and duplicate chunks
 //! are harmless.
 //!
-//! **Invariant:** every copied key is at least as new as at `to_version`. For keys after
-//! `last_key` this holds for the previous round.
+//! A shard's version grows with every write. With dual writes, the source also forwards each new
+//! write to the target as a chunk of its own.
+//!
+//! **Invariant:** the target's copy of every key up to `last_key` is at least as new as shard
+//! version `to_version`. Later keys are at least as new as the previous round's `to_version`.
 
 use super::configuration::ShardId;
 use super::data::{BackdatedVersion, ClientId, ClientStates, HandoffState, ShardData};
@@ -26,7 +29,7 @@ pub struct CopyCursor {
     pub from_version: u64,
     /// Shard version at the start of the round.
     pub to_version: u64,
-    /// `None` between rounds.
+    /// The last key copied in this round; `None` between rounds.
     pub last_key: Option<Key>,
     /// Deduplication and lock state of clients with lower IDs has already been sent.
     pub next_client: ClientId,
@@ -58,7 +61,8 @@ impl CopyCursor {
             && (chunk.start.from_version..=chunk.end.from_version).contains(&self.from_version)
     }
 
-    /// True if the copy of a frozen shard has passed `key`.
+    /// Whether `key` has been copied, in a migration where the target serves the shard while it
+    /// still fetches the data. Round 0 then sends only the handoff state, and round 1 all keys.
     #[must_use]
     pub fn has_passed(&self, key: &Key) -> bool {
         self.round > 1 || self.last_key.as_ref().is_some_and(|last_key| key <= last_key)
@@ -87,7 +91,7 @@ pub struct MigrationChunk {
     pub backdated: Vec<BackdatedVersion>,
     /// Client state that does not fit in `handoff`.
     pub clients: Option<Rc<ClientStates>>,
-    /// Lets the target start serving.
+    /// Shard state other than keys, such as client state, that the target needs to start serving.
     pub handoff: Option<Rc<HandoffState>>,
     pub is_final: bool,
     /// Set on the reply to an on-demand fetch, which does not advance the cursor.
@@ -101,10 +105,12 @@ pub struct MigrationChunk {
 impl MigrationChunk {
     #[must_use]
     pub fn bytes(&self) -> u64 {
+        const HEADER_BYTES: u64 = 16;
+        const CHECKSUM_BYTES: u64 = 8;
         let items: u64 = self.items.iter().map(Item::bytes).sum();
-        16 + items
+        HEADER_BYTES + items
             + BackdatedVersion::BYTES * self.backdated.len() as u64
-            + self.checksum.map_or(0, |_| 8)
+            + self.checksum.map_or(0, |_| CHECKSUM_BYTES)
             + self.clients.as_ref().map_or(0, |clients| clients.bytes())
             + self.handoff.as_ref().map_or(0, |handoff| handoff.bytes())
     }
@@ -165,11 +171,12 @@ impl PartialEq for MigrationChunk {
     }
 }
 
+/// The result of applying the chunk that makes the target serve a shard.
 #[derive(Clone, Debug)]
 pub struct InstalledShard {
     pub chunk: Rc<MigrationChunk>,
     pub data: Rc<ShardData>,
-    /// False if the target already served the shard (planted bug).
+    /// False if the target already served the shard, which only a planted bug can cause.
     pub starts_serving: bool,
 }
 

@@ -1,4 +1,7 @@
 //! Configurations: the assignment of shards to groups and of groups to nodes.
+//!
+//! The controller, itself a Raft group, publishes the configurations. Under range sharding, a shard
+//! is called a *region*.
 
 use super::region::balance::LoadStats;
 use super::region::placement_driver::MoveCause;
@@ -52,6 +55,7 @@ pub struct ReplicaGroup {
     pub home: Option<NodeId>,
 }
 
+/// The change that produced a configuration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ConfigChange {
     Initial,
@@ -83,8 +87,10 @@ pub enum ConfigChange {
         left: ShardId,
         absorbed: ShardId,
     },
+    /// A region moves to this group to even out the load.
     BalanceLoad(ShardId, GroupId, LoadStats),
-    /// `group_bytes` holds the sizes of the source and the target group.
+    /// A region moves to even out data size. `group_bytes` holds the sizes of the source and the
+    /// target group.
     BalanceSize {
         shard: ShardId,
         to: GroupId,
@@ -92,7 +98,7 @@ pub enum ConfigChange {
     },
     /// A region moves to its neighbour's group in preparation for a merge.
     Colocate(ShardId, GroupId),
-    /// Carries the source and target nodes.
+    /// One of the group's replicas moves from the first node to the second.
     MoveReplica(GroupId, [NodeId; 2], MoveCause),
     /// A node is drained, or undrained if `drained` is false.
     Drain {
@@ -131,6 +137,7 @@ pub struct Configuration {
     pub groups: Rc<[ReplicaGroup]>,
     /// Range boundaries; `None` under hash sharding.
     pub regions: Option<Rc<RegionTable>>,
+    /// Failure domains and drained nodes.
     pub topology: Topology,
 }
 
@@ -210,6 +217,7 @@ impl Configuration {
         groups.iter().map(|it| Member { group: it.id, capacity: it.capacity }).collect()
     }
 
+    /// Simulated size in a message.
     #[must_use]
     pub fn bytes(&self) -> u64 {
         let groups: u64 = self.groups.iter().map(|it| 8 + 4 * it.machines.len() as u64).sum();

@@ -7,6 +7,9 @@
 //! A leaving group gives its shards to ready groups, since joining ones may never become ready;
 //! some shards then move again. A group that never becomes ready leaves the assignment uneven until
 //! it is removed.
+//!
+//! A joining group has zero capacity until it is ready. Configurations are numbered by *epoch*,
+//! starting at 1. A *region* is a shard that covers a key range.
 
 mod regions;
 #[cfg(test)]
@@ -39,7 +42,7 @@ pub enum GroupSelector {
 
 tagged!(GroupSelector { 0 Group(payload), 1 Home(payload) });
 
-/// See `ConfigChange` for the meaning of the payloads.
+/// A request for a new configuration.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ControllerCommand {
     /// Adds a group, spread across failure domains on the nodes with the fewest replicas.
@@ -55,13 +58,16 @@ pub enum ControllerCommand {
     Ready(GroupId),
     Leave(GroupSelector),
     Move(ShardId, GroupId),
+    /// Records that a node restarted with an empty disk.
     NewDisk {
         node: NodeId,
         disk_id: u64,
     },
+    /// Cancels the shard's migration. `Pause` and `Resume` also act on the migration.
     Cancel(ShardId),
     Pause(ShardId),
     Resume(ShardId),
+    /// Sets or removes the migration rate limit, in bytes per second.
     Throttle(Option<u64>),
     Split {
         key: Rc<str>,
@@ -73,9 +79,12 @@ pub enum ControllerCommand {
     BalanceSize {
         shard: ShardId,
         to: GroupId,
+        /// Sizes of the source and the target group.
         group_bytes: [u64; 2],
     },
+    /// Moves a region to its neighbour's group in preparation for a merge.
     Colocate(ShardId, GroupId),
+    /// Moves one of the group's replicas from the first node to the second.
     MoveReplica(GroupId, [NodeId; 2], MoveCause),
     Drain {
         node: NodeId,
@@ -111,11 +120,12 @@ tagged!(ControllerCommand {
     18 Drain { node, drained },
 });
 
-/// Of two commands with the same subject, the one issued later wins.
+/// The object that a command acts on. Of two commands on one subject, the later issued wins.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 enum CommandSubject {
     Group(GroupId),
     Shard(ShardId),
+    /// One shard's paused state, or the global rate limit if `None`.
     MigrationControl(Option<ShardId>),
     Key(Rc<str>),
     Machine(NodeId),
@@ -443,7 +453,7 @@ impl Controller {
         self.groups.get(&id)
     }
 
-    /// Replica and home nodes of every group that ever joined.
+    /// For every group that ever joined, its replicas' nodes and the node whose join created it.
     pub fn machines(&self) -> impl Iterator<Item = NodeId> + '_ {
         self.groups.values().flat_map(|it| it.machines.iter().copied().chain(it.home))
     }
@@ -456,6 +466,7 @@ impl Controller {
         if self.split_or_merged_since(shard, move_config.epoch) {
             return None;
         }
+        // Epoch `n` is at index `n - 1`, so this is the configuration before the move.
         let before = self.configurations.get(move_config.epoch as usize - 2)?;
         let is_cancellation = matches!(move_config.reason, ConfigChange::Cancel(..));
         before.owner(shard).filter(|_| !is_cancellation)

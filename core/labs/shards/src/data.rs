@@ -31,7 +31,7 @@ pub struct ClientRequest {
     /// Per-client sequence number, reused by retries.
     pub op: u32,
     pub operation: Op,
-    /// The region by the client's configuration. Under hash sharding only scans set it.
+    /// The shard (key range) that the client routed to. Under hash sharding only scans set it.
     pub region: Option<ShardId>,
     /// With MVCC: the read timestamp, or the leader's clock for a write.
     pub timestamp: Option<MvccTimestamp>,
@@ -70,6 +70,7 @@ pub struct ShardData {
     items: CowMap<Rc<Item>>,
     mvcc: Option<Rc<mvcc::VersionHistory>>,
     locks: Option<Rc<locks::LockTable>>,
+    /// The GC horizon and the highest read timestamp, which keep snapshot reads repeatable.
     window: ReadWindow,
     /// Sequence number and outcome of each client's latest request.
     dedup_table: LayeredMap<(u32, Outcome)>,
@@ -115,10 +116,13 @@ impl ShardData {
 
     #[must_use]
     pub fn bytes(&self) -> u64 {
-        let locks = self.locks.as_ref().map_or(0, |it| it.bytes());
-        16 + locks
+        const HEADER_BYTES: u64 = 16;
+        let lock_bytes = self.locks.as_ref().map_or(0, |it| it.bytes());
+        let (_, old_version_bytes) = self.history_size();
+        HEADER_BYTES
+            + lock_bytes
             + self.bytes
-            + self.history_size().1
+            + old_version_bytes
             + handoff::DEDUP_ENTRY_BYTES * self.dedup_table.len() as u64
     }
 
@@ -144,6 +148,8 @@ impl ShardData {
 
     /// The next batch of about `max_bytes` after the cursor, and the advanced cursor. `None` if the
     /// cursor is ahead of this replica.
+    ///
+    /// A migration copies in rounds; each covers the versions written since the previous one began.
     #[must_use]
     pub fn next_batch(
         &self,
@@ -166,7 +172,7 @@ impl ShardData {
                 let last_key = items.last().map(|last| last.key.clone());
                 return Some((
                     items,
-                    CopyCursor { to_version: to_version, last_key: last_key, ..cursor.clone() },
+                    CopyCursor { to_version, last_key, ..cursor.clone() },
                 ));
             }
             bytes += size;
@@ -177,14 +183,15 @@ impl ShardData {
             CopyCursor {
                 round: cursor.round + 1,
                 from_version: to_version + 1,
-                to_version: to_version,
+                to_version,
                 last_key: None,
                 ..*cursor
             },
         ))
     }
 
-    /// Adds migrated items without overwriting newer local writes.
+    /// Adds migrated items without overwriting newer local writes. `backdated` lists the versions
+    /// that are visible from an earlier commit timestamp than their version number encodes.
     pub fn ingest(&mut self, items: &[Item], backdated: &[BackdatedVersion], keep_versions: bool) {
         backdated.iter().for_each(|it| self.backdate(it));
         for item in items {

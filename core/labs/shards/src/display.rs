@@ -1,4 +1,7 @@
-//! Formats messages, timers and trace events.
+//! Formats the messages, timers and trace events of the sharded key-value store.
+//!
+//! Shards are written `s1` and Raft groups `g1`. A region is a shard that covers a key range. The
+//! planner decides on automatic splits, merges and moves.
 
 mod locks;
 
@@ -98,6 +101,7 @@ fn split_cause(cause: SplitCause) -> String {
     }
 }
 
+/// Explains why the planner takes no action.
 #[must_use]
 pub fn hold_reason(hold_reason: &HoldReason) -> String {
     match hold_reason {
@@ -260,7 +264,8 @@ pub fn message(message: &Message, nodes: &NodeTable) -> String {
         Message::CheckMembership(id) => format!("check membership in {}", group_name(*id)),
         Message::RemoveReplica(id, _) => format!("remove the replica of {}", group_name(*id)),
         Message::LoadReport(report) => {
-            let load: u64 = report.shards.iter().filter_map(|it| Some(it.load?.0)).sum();
+            let loads = report.shards.iter().filter_map(|it| it.load);
+            let load: u64 = loads.map(|(mean, _peak)| mean).sum();
             format!("{} serves {load} ops/s", group_name(report.group))
         }
         Message::MigrationComplete { shard, epoch, .. } => {
@@ -407,6 +412,7 @@ pub fn event(event: &ShardEvent, nodes: &NodeTable) -> EventDescription {
         ),
         ShardEvent::LeaderTransfer(transfer) => {
             let ((step, cause), name) = (&**transfer, |node| nodes.name(node));
+            // The balancer calls the unit that it moves a `region`; here that is a Raft group.
             let text = format!(
                 "transfers leadership of {} to {} from {}: {}",
                 group_name(step.region),
@@ -579,7 +585,7 @@ fn applied(
     }
 }
 
-/// The `when` keyword that an event triggers, and its node.
+/// The name by which a scenario's `when` statement refers to this event, and the event's node.
 #[must_use]
 pub fn trigger(event: &ShardEvent, node: NodeId) -> Option<(&'static str, NodeId)> {
     let keyword = match event {

@@ -1,4 +1,7 @@
 //! Heat maps of load per shard or key over time.
+//!
+//! Load is recorded per shard under hash sharding, and per key under range sharding (`by_range`),
+//! whose shards (regions) split and merge. Each column of a map combines one or more time buckets.
 
 mod area;
 mod keys;
@@ -90,6 +93,7 @@ impl<K: Ord + Clone> HeatSeries<K> {
         }
     }
 
+    /// Spreads a wait that ended at `at` over the buckets that it spans.
     fn record_wait(&mut self, at: Time, key: &K, elapsed: Duration) {
         let mut from = at.0.saturating_sub(elapsed.0);
         while from < at.0 {
@@ -99,8 +103,8 @@ impl<K: Ord + Clone> HeatSeries<K> {
         }
     }
 
-    fn cell_mut(&mut self, cell_mut: Time, key: K) -> &mut HeatCell {
-        let bucket = (cell_mut.0 / BUCKET.0) as usize;
+    fn cell_mut(&mut self, at: Time, key: K) -> &mut HeatCell {
+        let bucket = (at.0 / BUCKET.0) as usize;
         while self.0.len() <= bucket {
             self.0.push(Rc::default());
         }
@@ -138,6 +142,7 @@ impl<K: Ord + Clone> HeatSeries<K> {
 pub struct HeatRow {
     pub name: String,
     pub range: RowRange,
+    /// One cell per column.
     pub counts: Vec<HeatCell>,
     /// Times at which a migration target started serving.
     pub moves: Vec<Time>,
@@ -155,7 +160,7 @@ pub struct HeatMap {
 }
 
 impl HeatMap {
-    /// Builds the map, optionally for one area, merging cells to fit the given size.
+    /// Builds the map, merging cells to fit the given size. `area` limits it in keys and time.
     #[must_use]
     pub fn build(
         view: LabView<'_, Process>,
@@ -166,6 +171,7 @@ impl HeatMap {
         let latest = metrics.latest_config()?;
         let (mut shards, mut keys) = (metrics.heat.clone(), metrics.key_heat.clone());
         let mut bucket_count = shards.len();
+        // Operations still in flight contribute the time that they have waited so far.
         for pending_op in view.metrics.client.pending_as_failed(now) {
             match metrics.by_range() {
                 true => keys.record_wait(now, &pending_op.key.text().into(), pending_op.latency),
@@ -188,7 +194,7 @@ impl HeatMap {
             (Time(buckets.start as u64 * BUCKET.0), Duration(BUCKET.0 * buckets_per_column as u64));
         let mut map = Self {
             from,
-            bucket_width: bucket_width,
+            bucket_width,
             rows: Vec::new(),
             boundaries: Vec::new(),
             overhead: metrics.overhead,
@@ -208,7 +214,7 @@ impl HeatMap {
     fn push_row(&mut self, name: String, range: RowRange, bucket_count: usize) {
         let counts =
             alloc::vec![HeatCell::default(); bucket_count.div_ceil(self.buckets_per_column())];
-        self.rows.push(HeatRow { name, range: range, counts, moves: Vec::new() });
+        self.rows.push(HeatRow { name, range, counts, moves: Vec::new() });
     }
 
     fn add(&mut self, row: usize, bucket: usize, cell: HeatCell) {

@@ -1,4 +1,7 @@
 //! View models of a sharded store.
+//!
+//! Each shard is owned by a Raft group. A controller group publishes the assignments as
+//! configurations, numbered by epoch. A region is a shard that covers a key range.
 
 use super::configuration::{CONTROLLER, Configuration, ShardId};
 use super::display::{config_change, group_name, hold_reason};
@@ -71,6 +74,7 @@ pub enum ShardRole {
     HandedOff,
 }
 
+/// A shard as drawn within one group.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct ShardTile {
     pub shard: String,
@@ -131,7 +135,7 @@ pub struct RegionView {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct ShardGroupView {
     pub name: String,
-    /// Adopted epoch.
+    /// Epoch of the configuration that the group has adopted.
     pub epoch: u32,
     pub leader: Option<String>,
     /// Member of the latest configuration.
@@ -151,7 +155,7 @@ pub struct ShardMachineView {
     pub is_up: bool,
     /// True for controller nodes.
     pub is_controller: bool,
-    /// `None` if replicas cannot move.
+    /// Whether the machine is marked to give up its replicas; `None` if replicas cannot move.
     pub is_drained: Option<bool>,
     pub replicas: Vec<ShardReplicaView>,
 }
@@ -169,6 +173,7 @@ pub struct MigrationView {
     pub downtime: Duration,
     /// Number of keys that clients waited for, and the longest wait.
     pub waits: (usize, Duration),
+    /// The target has started serving; fetching and cleanup may still be in progress.
     pub is_done: bool,
     /// Whether the checksum matched, and the number of earlier mismatches.
     pub verified: (bool, u64),
@@ -212,7 +217,7 @@ pub struct ShardedStoreView {
     pub unavailable: Vec<String>,
     /// Migration rate limit in bytes per second.
     pub rate_limit: Option<u64>,
-    /// The planner's reasons for taking no action.
+    /// The automatic balancer's reasons for taking no action.
     pub reasons: Vec<String>,
 }
 
@@ -291,7 +296,8 @@ fn regions(
             );
             // `recent_ops` covers two seconds.
             let load = recent_ops.get(&shard).map_or(0, |count| count / 2);
-            let (bytes, versions) = (local.data.live_bytes(), local.data.history_size().0);
+            let bytes = local.data.live_bytes();
+            let (versions, _) = local.data.history_size();
             views.insert(shard, RegionView { keys, bytes, load, versions });
         }
     }
@@ -420,7 +426,8 @@ fn configuration(
     now: Time,
     nodes: &NodeTable,
 ) -> ConfigurationView {
-    // Hide the return move of a shard that never left.
+    // Cancelling a migration assigns the shard back to its source. Hide that move if the shard
+    // never left.
     let is_noop = |migration: &MigrationRecord| {
         matches!(config.reason, super::configuration::ConfigChange::Cancel(..))
             && migration.cancelled_at.is_some()

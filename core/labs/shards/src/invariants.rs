@@ -1,4 +1,7 @@
 //! Invariants: single ownership, convergence, snapshot consistency and transaction atomicity.
+//!
+//! The monitor also updates `common.ledger`, which tracks the holders of each key to count lost and
+//! unavailable keys. The ledger treats a whole group as one node, identified by `ledger_id`.
 
 mod atomicity;
 mod snapshots;
@@ -28,11 +31,13 @@ use shardlab_sim::Fault;
 struct DualOwnership {
     shard: ShardId,
     groups: (GroupId, GroupId),
+    /// The trace event at which the second group started serving.
     seq: u32,
 }
 
 #[derive(Clone, Debug, Default)]
 pub struct ShardCheckers {
+    /// Each group's highest applied index, so that an entry is checked once, not once per replica.
     applied: AppliedIndexes,
     served: Rc<BTreeMap<ShardId, Vec<GroupId>>>,
     dual_ownership: Option<DualOwnership>,
@@ -104,6 +109,7 @@ impl ShardCheckers {
                     snapshots.record_write_at(&item, at, seq);
                 }
             }
+            // The group switched to a new configuration.
             ApplyResult::Adopted(transition) => {
                 for shard in &transition.stopped {
                     self.stop_serving(*shard, group);
@@ -191,7 +197,7 @@ pub enum ShardInvariant {
     /// A snapshot read sees exactly the writes up to its timestamp, and none commits below it
     /// later.
     SnapshotConsistency,
-    /// A transaction writes both keys at one timestamp, or neither.
+    /// A transaction, which in this lab writes two keys, writes both at one timestamp or neither.
     TxnAtomicity,
     /// At the end every lock was committed or rolled back.
     LocksReleased,
@@ -219,7 +225,7 @@ fn convergence_failure(metrics: &ShardMetrics) -> Option<String> {
     let is_drained =
         |group: &&ReplicaGroup| group.machines.iter().any(|it| config.topology.is_drained(*it));
     let undrained = config.groups.iter().find(is_drained).map(|it| it.id);
-    if let Some(group) = undrained.or(metrics.draining.first().map(|it| it.0)) {
+    if let Some(group) = undrained.or(metrics.draining.first().map(|(group, _)| *group)) {
         return Some(format!("g{} still has a replica on a drained node", group.0));
     }
     let undeleted = metrics.migrations.iter().find(|it| it.deleted_at.is_none())?;

@@ -1,4 +1,8 @@
-//! Scenario keywords of this lab.
+//! Scenario keywords of the sharded key-value store, each with its help text.
+//!
+//! Text after a colon is a usage example. The source and the target are the Raft groups between
+//! which a shard migrates. A *pair* is a two-key transaction; as in Percolator, it commits when the
+//! key chosen as its *primary* does.
 
 use shardlab_base::text::KeywordDoc;
 

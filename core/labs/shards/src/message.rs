@@ -1,4 +1,6 @@
 //! Messages, timers, external requests and trace events.
+//!
+//! A configuration assigns shards to Raft groups, and its version number is the *epoch*.
 
 use super::app::{ApplyResult, ShardsApp};
 use super::chunk::{CopyCursor, MigrationChunk};
@@ -104,6 +106,7 @@ pub enum Message {
         shard: ShardId,
         epoch: u32,
     },
+    /// Target to source: acknowledges a client write that was mirrored during the migration.
     DualWriteAck {
         group: GroupId,
         shard: ShardId,
@@ -185,6 +188,7 @@ tagged!(Message {
 const HEADER_BYTES: u64 = 40;
 
 impl Message {
+    /// The modelled wire size. The literals approximate each message's fixed-size fields.
     #[must_use]
     pub fn bytes(&self) -> u64 {
         match self {
@@ -299,6 +303,7 @@ pub enum Timer {
     RunTask,
     /// Polls for configurations and retransmits.
     Poll,
+    /// A client resends a rejected request.
     Retry,
     /// Starts the next workload operation.
     NextOperation,
@@ -329,6 +334,7 @@ pub enum Request {
     },
     /// Reads as of this long ago.
     SnapshotRead(Op, Duration),
+    /// Atomic blind writes to two distinct keys.
     Transaction(Box<[Op; 2]>),
 }
 
@@ -358,16 +364,19 @@ pub enum ShardEvent {
         key: Key,
     },
     MigrationStarted(Rc<MigrationChunk>),
+    /// A write is deferred because a migration has paused writes to its shard.
     WritePaused {
         group: GroupId,
         shard: ShardId,
         key: Key,
     },
+    /// A request is blocked until its key arrives from the migration's source.
     AwaitingKey {
         group: GroupId,
         shard: ShardId,
         key: Key,
     },
+    /// The planner of splits, merges and moves declined to act, for these reasons.
     PlannerIdle(Rc<[HoldReason]>),
     LeaderTransfer(Box<(BalanceStep<GroupId, NodeId>, MoveCause)>),
     ReplicaRemoved(GroupId),

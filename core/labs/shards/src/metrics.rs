@@ -2,6 +2,9 @@
 //!
 //! Each entry counts once, when the first replica applies it. Keys are accounted per group rather
 //! than per node in the *ledger*, the runtime's record of who holds each key.
+//!
+//! An *epoch* is a configuration number; a shard and an epoch identify a migration. A *region* is a
+//! shard under range sharding. `seq` is the sequence number of a trace event.
 
 mod attribution;
 mod leaders;
@@ -83,6 +86,7 @@ impl AppliedIndexes {
 pub struct GroupStatus {
     pub epoch: u32,
     pub serving: BTreeMap<ShardId, ()>,
+    /// Shards that the group owns but has not yet received.
     pub awaiting: Vec<ShardId>,
 }
 
@@ -108,10 +112,12 @@ pub struct ShardMetrics {
     pub rejected: u64,
     /// Keys blocked by a migration: start of the wait, shard and epoch.
     waiting: BTreeMap<Key, (Time, (ShardId, u32))>,
+    /// Load over time, per shard.
     pub heat: HeatSeries,
-    /// Used only under range sharding.
+    /// Load over time, per key. Used only under range sharding.
     pub key_heat: HeatSeries<Rc<str>>,
     pub migration_control: MigrationControl,
+    /// Why the load-balancing planner is currently taking no action.
     pub hold_reasons: Rc<[HoldReason]>,
     has_planner: bool,
     pub features: StoreFeatures,
@@ -124,7 +130,7 @@ pub struct ShardMetrics {
     pub locks: locks::LockMetrics,
     /// CPU time not attributable to a key.
     pub overhead: Duration,
-    /// Duration and trace event.
+    /// The longest downtime of a migration, and the `seq` of the event that ended it.
     longest_downtime: Option<(Duration, u32)>,
 }
 
@@ -166,7 +172,7 @@ impl ShardMetrics {
         monitor.readings
     }
 
-    /// Call before recording an event, so that it falls in the right second.
+    /// Call before recording an event, so that it counts toward the right one-second sample.
     fn read_gauges(&mut self, now: Time) {
         if let Some((_, latest)) = self.configurations.last() {
             self.monitor.sample_until(
@@ -219,7 +225,7 @@ impl ShardMetrics {
                     is_verified: false,
                     checksum_failures: 0,
                     progress: MigrationProgress::default(),
-                    key_waits: key_waits,
+                    key_waits,
                 });
             }
         }
@@ -304,6 +310,8 @@ impl ShardMetrics {
         record.progress = MigrationProgress::default();
     }
 
+    /// Starts timing a key that a migration blocks. `awaits_fetch` means that the target already
+    /// serves the shard but must still fetch this key from the source.
     fn begin_wait(&mut self, shard: ShardId, key: &Key, awaits_fetch: bool, at: Time) {
         let latest = self
             .migrations
@@ -342,7 +350,7 @@ impl ShardMetrics {
         longest
     }
 
-    /// Ends the wait of a key that was written before the cutover after all.
+    /// Ends a key's wait when a write to it succeeds, even if the migration is still running.
     fn on_written(&mut self, key: &Key, at: Time) {
         if let Some((_, migration)) = self.waiting.get(key).copied() {
             self.end_waits(migration, at, |other| other == key);
@@ -363,7 +371,8 @@ impl ShardMetrics {
             }
             !ends
         });
-        let Some(record) = self.migration_mut(migration.0, migration.1) else { return };
+        let (shard, epoch) = migration;
+        let Some(record) = self.migration_mut(shard, epoch) else { return };
         for (key, wait) in ended {
             let longest = record.key_waits.entry(key).or_default();
             *longest = wait.max(*longest);
@@ -394,7 +403,8 @@ impl ShardMetrics {
         self.on_chunk(chunk, at, common);
     }
 
-    /// Cancels both the migration and its return move, which has nothing to copy.
+    /// Cancelling assigns the shard back to its source, which adds a second record: the *return
+    /// move*. Marks both as cancelled.
     fn on_aborted(
         &mut self,
         group: GroupId,
@@ -469,7 +479,9 @@ impl MetricsCollector for ShardMetrics {
                 return;
             }
             ShardEvent::LeaderTransfer(transfer) => {
-                self.pending_transfers.insert(transfer.0.region, transfer.0.to);
+                // In a leader transfer, the step's `region` is the Raft group.
+                let (step, _cause) = &**transfer;
+                self.pending_transfers.insert(step.region, step.to);
                 return;
             }
             ShardEvent::ReplicaRemoved(group) => {
@@ -496,6 +508,7 @@ impl MetricsCollector for ShardMetrics {
             ApplyResult::TxnStep(step) => {
                 if let Some((item, _)) = step.written() {
                     let is_secondary = step.lock.as_ref().is_some_and(|lock| !lock.is_primary());
+                    // A secondary's write counts as acknowledged, though no client sees its version.
                     common.implicit_ack = is_secondary.then(|| item.clone());
                     self.record_operation(
                         (group, step.shard),
@@ -667,6 +680,7 @@ impl MetricsCollector for ShardMetrics {
                 Number::fraction(shares.max().unwrap_or(0))
             }
             "affected-directly" | "affected-indirectly" => {
+                // Failed or slow operations on groups with an outage (index 0) or on others (1).
                 let degraded = sum(&|metrics| {
                     metrics.outages.degraded_ops[usize::from(name == "affected-indirectly")]
                 });

@@ -1,7 +1,8 @@
 //! Pause, cancellation and throttling state of migrations.
 //!
-//! These commands are published as configurations, so even a node that was down learns them. They
-//! take effect once known, whether or not a group has adopted that epoch.
+//! These commands are published as cluster configurations, numbered by epoch, so even a node that
+//! was down learns them. They take effect once known, whether or not the node's Raft group has
+//! switched to that configuration.
 
 use super::configuration::{ConfigChange, Configuration, ShardId};
 use alloc::collections::BTreeMap;
@@ -36,7 +37,7 @@ impl MigrationControl {
                 }
                 self.paused.remove(&shard);
             }
-            // A merged-away region cannot be resumed, so its migration would block forever.
+            // Nobody can resume an absorbed shard, so a pause would block its migration forever.
             ConfigChange::Merge { absorbed, .. } => drop(self.paused.remove(&absorbed)),
             _ => {}
         }

@@ -19,6 +19,7 @@ pub const SAMPLE_INTERVAL: Duration = Duration::seconds(1);
 const LAG_RESOLUTION: Duration = Duration::millis(100);
 /// Smaller samples would report noise as a hot group.
 const MIN_OPS_PER_GROUP: u64 = 50;
+const P99_PERMILLE: u64 = 990;
 
 #[derive(Clone, Copy, Debug)]
 pub struct Gauge {
@@ -90,6 +91,7 @@ impl GaugeSample {
 #[derive(Clone, Debug, Default)]
 struct IntervalStats {
     latency: Histogram,
+    /// Operations sent to all groups.
     scatter_ops: u64,
     copied_bytes: u64,
 }
@@ -172,7 +174,7 @@ impl HealthMonitor {
         let (mut sizes, mut loads, mut lag) = (Vec::new(), Vec::new(), Duration::ZERO);
         for group in groups.iter().filter(|group| group.capacity > 0) {
             let stats = self.groups.entry(group.id).or_default();
-            // Normalize by capacity.
+            // Normalize by capacity, which is a relative weight in percent.
             let normalize = |size: u64| size.saturating_mul(100) / u64::from(group.capacity);
             sizes.push(normalize(stats.bytes));
             loads.push(stats.load);
@@ -181,16 +183,20 @@ impl HealthMonitor {
         let completed = latency.total();
         // No completions may mean that all requests are stuck, so keep the previous value.
         let previous = self.readings.last().copied().unwrap_or_default().values;
-        let p99 = if completed == 0 { previous[P99] } else { latency.quantile(990).0 as i64 };
+        let p99 = if completed == 0 { previous[P99] } else { latency.quantile(P99_PERMILLE).0 as i64 };
         let mut hottest_load = if completed == 0 { 0 } else { previous[HOTTEST_GROUP] };
         if loads.iter().sum::<u64>() >= MIN_OPS_PER_GROUP * loads.len() as u64 {
-            hottest_load = imbalance(&loads).0;
+            let (peak_to_mean, _) = imbalance(&loads);
+            hottest_load = peak_to_mean;
             groups.iter().for_each(|group| self.groups.entry(group.id).or_default().load = 0);
         }
+        // Whether this interval completed over 1.5 times the mean of the earlier ones.
         let is_busy = 2 * completed * self.readings.len() as u64 > 3 * self.operations;
         self.operations += completed;
+        let (_, size_variation_coefficient) = imbalance(&sizes);
+        // In the order of `GAUGES`.
         let values = [
-            imbalance(&sizes).1,
+            size_variation_coefficient,
             lag.0 as i64,
             fraction_millionths(scatter_ops, completed.max(1)),
             p99,
@@ -208,6 +214,7 @@ pub fn alerts(readings: &[GaugeSample]) -> Vec<Alert> {
     for (second, reading) in (1..).zip(readings) {
         for (index, gauge) in GAUGES.iter().enumerate() {
             let is_resolved = !reading.is_alerting(index);
+            // Report only changes of state.
             if is_resolved == previous.is_alerting(index) {
                 let (name, format_value) = (gauge.name, |value| (gauge.to_number)(value).format());
                 let value = format_value(reading.values[index]);
@@ -249,10 +256,11 @@ mod tests {
     #[test]
     fn replication_lag_alert_fires_and_clears() {
         let (mut monitor, group) = (HealthMonitor::default(), GroupId(1));
+        let (is_throttled, is_client_op) = (false, false);
         for second in 0..45 {
             let (index, at) = (Index(second + 1), Time(second * SAMPLE_INTERVAL.0));
-            monitor.sample_until(&groups(), false, at);
-            monitor.record_commit((group, index), false, 0, at);
+            monitor.sample_until(&groups(), is_throttled, at);
+            monitor.record_commit((group, index), is_client_op, 0, at);
             monitor.record_apply((group, NodeId(0)), index);
             if !(5..40).contains(&second) {
                 monitor.record_apply((group, NodeId(1)), index);
@@ -267,15 +275,17 @@ mod tests {
     #[test]
     fn hot_group_needs_enough_samples() {
         let mut monitor = HealthMonitor::default();
+        let (is_throttled, is_client_op, scatters) = (false, true, false);
         for second in 1..=10 {
             for _ in 0..10 {
-                monitor.record_commit((GroupId(1), Index(1)), true, 0, Time::ZERO);
-                monitor.record_operation(Duration::millis(1), false);
+                monitor.record_commit((GroupId(1), Index(1)), is_client_op, 0, Time::ZERO);
+                monitor.record_operation(Duration::millis(1), scatters);
             }
-            monitor.sample_until(&groups(), false, Time(second * SAMPLE_INTERVAL.0));
+            monitor.sample_until(&groups(), is_throttled, Time(second * SAMPLE_INTERVAL.0));
         }
         let hottest_load: Vec<i64> =
             monitor.readings.iter().map(|it| it.values[HOTTEST_GROUP]).collect();
+        // Only the tenth sample has enough operations. One of two groups has them all: 2x the mean.
         assert_eq!(hottest_load[8..], [0, 2_000_000]);
     }
 }

@@ -1,4 +1,4 @@
-//! Duration and blast radius of leaderless periods.
+//! Duration and blast radius of outages: periods in which a Raft group has no leader.
 
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
@@ -27,7 +27,7 @@ pub struct OutageTracker {
 #[derive(Clone, Debug)]
 struct Outage {
     since: Time,
-    /// Indices of keys not already affected.
+    /// Indices into `OutageTracker::keys` of the group's keys that no earlier outage affected.
     keys: Rc<[u32]>,
 }
 
@@ -46,7 +46,7 @@ impl OutageTracker {
         self.affected_groups.insert(group, ());
     }
 
-    /// `group` is `None` for a scatter; `elapsed` is `None` for a failure.
+    /// `group` is `None` for an operation scattered across groups; `elapsed` is `None` for a failure.
     pub fn record_operation(&mut self, group: Option<GroupId>, elapsed: Option<Duration>) {
         self.operations += 1;
         if !self.affected_groups.is_empty()

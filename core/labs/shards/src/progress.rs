@@ -1,4 +1,7 @@
 //! Migration progress, throughput and estimated completion time.
+//!
+//! A shard is copied in rounds. The first round copies every key, starting from version 0; each
+//! later round copies the writes made since the previous one began.
 
 use super::chunk::MigrationChunk;
 use alloc::collections::VecDeque;
@@ -21,7 +24,7 @@ pub struct MigrationProgress {
 impl MigrationProgress {
     pub fn add(&mut self, chunk: &MigrationChunk, at: Time) {
         self.total_keys = chunk.total_keys;
-        // Only first-round chunks count towards copied keys.
+        // Catch-up rounds, dual writes and on-demand fetches do not count towards copied keys.
         let is_first_round =
             chunk.start.from_version == 0 && !chunk.is_dual_write && chunk.requested_key.is_none();
         let keys = if is_first_round { chunk.key_count() } else { 0 };
@@ -39,7 +42,9 @@ impl MigrationProgress {
     #[must_use]
     pub fn rate(&self, now: Time) -> (u64, u64) {
         let recent = self.recent.iter().filter(|(at, ..)| now.since(*at) <= WINDOW);
-        let (keys, bytes) = recent.fold((0, 0), |sum, it| (sum.0 + it.1, sum.1 + it.2));
+        let (keys, bytes) = recent.fold((0, 0), |(key_sum, byte_sum), (_, keys, bytes)| {
+            (key_sum + keys, byte_sum + bytes)
+        });
         let Some(started_at) = self.started_at else { return (0, 0) };
         let elapsed = now.since(started_at).min(WINDOW).0.max(1);
         (keys * 1_000_000 / elapsed, bytes * 1_000_000 / elapsed)

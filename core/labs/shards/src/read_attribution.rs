@@ -1,4 +1,4 @@
-//! Attributes messages to client reads.
+//! Attributes messages to client reads, for the `messages-per-read` metric.
 
 use super::{Message, Process, ShardEvent};
 use shardlab_runtime::lab::{MessageRole, ReadAttribution};
@@ -6,11 +6,12 @@ use shardlab_runtime::lab::{MessageRole, ReadAttribution};
 impl ReadAttribution<ShardEvent> for Process {
     fn message_role(message: &Message) -> MessageRole {
         match message {
-            // Reads go through the log, but Raft traffic is not attributed because groups share
-            // envelopes.
+            // `op` is the client operation's ID. Reads go through the Raft log, but one network
+            // message batches the Raft traffic of several groups. The messages that a request
+            // causes are therefore not charged to it (`propagates` is false).
             Message::Request(_, request) => {
                 let is_read = request.operation.kind.is_read();
-                MessageRole::Request { op: request.op, is_read: is_read, propagates: false }
+                MessageRole::Request { op: request.op, is_read, propagates: false }
             }
             Message::Response { op, .. }
             | Message::NotLeader { op, .. }

@@ -4,6 +4,10 @@
 //! number, so the request executes once wherever the shard is. It follows hints to a previous owner
 //! that still serves the shard (`routing_hint`), and falls back to the previous owner it knew if
 //! the current one is down.
+//!
+//! A region is a shard of a range-partitioned store; hash-partitioned stores have none. An
+//! `op: u32` is an operation's sequence number. In a two-key transaction, the first key is the
+//! primary, as in Percolator.
 
 mod txn;
 
@@ -33,6 +37,7 @@ pub struct RouterConfig {
     pub controllers: Rc<[NodeId]>,
     pub initial_config: Rc<Configuration>,
     pub breaker_threshold: Option<u32>,
+    /// If set, reads use a snapshot this far in the past.
     pub read_staleness: Option<Duration>,
     /// Workload puts per million that become two-key transactions.
     pub txn_ppm: u32,
@@ -49,7 +54,7 @@ pub struct ShardRouter {
     /// The earliest owner that may still serve each reassigned shard.
     previous_owners: Rc<BTreeMap<ShardId, ReplicaGroup>>,
     refresh_count: usize,
-    /// Keyed by sequence number.
+    /// Transactions whose secondary key may still be locked, keyed by sequence number.
     unresolved: BTreeMap<u32, txn::UnresolvedTxn>,
     value_cache: ValueCache,
     breaker: CircuitBreaker,
@@ -60,7 +65,7 @@ pub struct ShardRouter {
 pub struct PendingRequest {
     request: Rc<ClientRequest>,
     redirects: u32,
-    /// Start time or latest timeout.
+    /// When the request started or last timed out.
     since: Time,
     scan: Option<Box<ScanCursor>>,
     /// Groups with an outstanding scan request.
@@ -212,7 +217,7 @@ impl ShardRouter {
         ctx.send(to, Message::Request(group, request));
     }
 
-    /// Groups still needed in this scan round, each with one missing shard.
+    /// The groups still needed in this round of a scan, each with one shard that has not answered.
     fn scan_targets(&self, scan: &ScanCursor) -> BTreeMap<GroupId, ShardId> {
         let region = self.region(&scan.from);
         let is_wanted =
@@ -246,6 +251,7 @@ impl Router for ShardRouter {
     type Config = RouterConfig;
     type Ops = OneOrTwo<Op>;
     type Outcomes = OneOrTwo<Outcome>;
+    /// The staleness of a snapshot read.
     type Mode = Duration;
     type RouteState = PendingRequest;
 
@@ -267,7 +273,8 @@ impl Router for ShardRouter {
             breaker: CircuitBreaker::new(config.router.breaker_threshold),
             timeout: config.timeout,
         };
-        (router, 0)
+        let last_op = 0;
+        (router, last_op)
     }
 
     fn client_timer(timer: Timer) -> Option<ClientTimer> {

@@ -1,7 +1,8 @@
 //! Routing hints for shards whose groups lag behind the latest configuration.
 //!
-//! A previous owner may keep serving during a pre-copy or behind another migration. A rejection
-//! therefore names the likely holder, which the client uses until rejected there too.
+//! An epoch is the number of a configuration, which assigns shards to Raft groups. A previous owner
+//! may keep serving a shard while copying it (pre-copy) or while an earlier migration finishes. A
+//! rejection therefore names the likely holder, which the client uses until rejected there too.
 
 use super::configuration::{ReplicaGroup, ShardId};
 use alloc::collections::BTreeMap;
@@ -12,13 +13,14 @@ use shardlab_raft::host::GroupId;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RoutingHint {
+    /// The group that rejected the request.
     pub group: GroupId,
     pub shard: ShardId,
     /// The likely holder and the first epoch at which it may hand the shard off.
     pub holder: Option<(ReplicaGroup, u32)>,
 }
 
-/// Not hashed: the hint follows from the request and the epoch, which are.
+/// Excluded from the trace hash: the hint follows from the request and epoch, which are hashed.
 impl Hash for RoutingHint {
     fn hash<H: Hasher>(&self, _: &mut H) {}
 }
@@ -39,7 +41,8 @@ impl Rejections {
         let mut group = hint.group;
         self.0.insert(group, (epoch, hint));
         for _ in 0..self.0.len() {
-            let (holder, handoff_epoch) = self.0.get(&group)?.1.holder.as_ref()?;
+            let (_, hint) = self.0.get(&group)?;
+            let (holder, handoff_epoch) = hint.holder.as_ref()?;
             if *handoff_epoch > client_epoch {
                 return None;
             }

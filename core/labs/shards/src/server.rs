@@ -3,6 +3,11 @@
 //! Leaders adopt configurations, send outgoing shards and propose incoming chunks. All commands are
 //! idempotent and retried.
 //!
+//! A *configuration* assigns shards to Raft groups. The *controller* group numbers them by *epoch*,
+//! and servers poll it. To *reconcile* a group is to do whatever leader duties are outstanding. The
+//! *host* runs all of this server's Raft replicas. A `(ShardId, u32)` key identifies a migration by
+//! shard and epoch.
+//!
 //! **One write per step.** Each host input may issue a disk write and a step allows only one (see
 //! `raft::host`), so a leader's own proposals are queued as tasks.
 
@@ -48,6 +53,7 @@ pub struct ServerConfig {
     pub controllers: Rc<[NodeId]>,
     pub machines: Rc<[NodeId]>,
     pub initial_config: Rc<Configuration>,
+    /// The initial state of the groups.
     pub bootstraps: Vec<Rc<GroupBootstrap>>,
     /// Non-empty only on the node that reports preloaded data.
     pub preloaded: Rc<[Item]>,
@@ -98,6 +104,7 @@ pub struct Server {
     pending_commands: Vec<(u64, Rc<ControllerCommand>)>,
     /// Set once the original disk has been lost.
     disk_id: Option<u64>,
+    /// When the controller was last told of `disk_id`.
     disk_announced_at: Option<Time>,
     /// Local replicas have been created up to this epoch.
     replicas_created_epoch: usize,
@@ -107,6 +114,7 @@ pub struct Server {
     proposed: BTreeMap<u64, Proposal>,
     /// Leader hints for other groups.
     leaders: BTreeMap<GroupId, NodeId>,
+    /// When the controller was last told that each joining group is ready for shards.
     ready_announced_at: BTreeMap<GroupId, Time>,
     /// Outgoing migrations by shard and epoch.
     transfers: BTreeMap<(ShardId, u32), source::Transfer>,
@@ -116,13 +124,16 @@ pub struct Server {
     blocked: Vec<target::BlockedRequest>,
     migration_control: MigrationControl,
     abort_sent_at: BTreeMap<(ShardId, u32), Time>,
+    /// The migration rate limit forbids sending until this time.
     throttled_until: Time,
+    /// Writes to migrating shards that are streamed to their new owners.
     streams: BTreeMap<(ShardId, u32), WriteStream>,
     unacked_dual_writes: Vec<dual_write::PendingDualWrite>,
     incoming_dual_writes: Vec<(NodeId, Rc<MigrationChunk>)>,
     /// Start of each shard's pre-cutover write pause.
     pauses: BTreeMap<(GroupId, ShardId), Time>,
     paused_writes: Vec<dual_write::PausedWrite>,
+    /// Transaction locks that this server resolves if they outlive `lock_ttl`.
     watched_locks: Vec<resolve::WatchedLock>,
     load_trackers: BTreeMap<(GroupId, ShardId), LoadTracker>,
     planner: planner::Planner,
@@ -135,8 +146,8 @@ pub struct Server {
 }
 
 const MAX_IN_FLIGHT: usize = 10_000;
-/// Bounds how far a read may be ahead of the leader's clock, as in CockroachDB, because it pushes
-/// all later writes.
+/// Bounds how far a read's timestamp may be ahead of the leader's clock, as in CockroachDB, because
+/// the read forces all later writes above that timestamp.
 const MAX_CLOCK_OFFSET: Duration = Duration::millis(500);
 const RETRY_INTERVAL: Duration = Duration::millis(250);
 
@@ -417,6 +428,7 @@ impl Server {
         if self.config.features.version_retention.is_some()
             && !client_request.operation.kind.is_read()
         {
+            // Stamp the write with the current wall time.
             Rc::make_mut(&mut entry).timestamp =
                 Some(MvccTimestamp::before(ctx.wall, Duration::ZERO));
         }
@@ -459,6 +471,7 @@ impl Server {
         if let ApplyResult::TxnStep(_) | ApplyResult::Locked(_) = result {
             return self.respond_txn(group, waiter, result, ctx);
         }
+        // The response to a dual write waits for the migration's target.
         if self.mirror_write(group, waiter, result, ctx) {
             return;
         }

@@ -1,4 +1,7 @@
 //! Parses cluster options such as `5 machines, 3 groups, 10 shards, 3 replicas`.
+//!
+//! A group is a Raft group that owns shards. `10 shards` selects hash sharding, and `10 regions`
+//! selects range sharding: a region is a shard that covers a key range.
 
 use super::configuration::MAX_SHARDS;
 use super::region::merge::RegionLimits;
@@ -28,11 +31,14 @@ pub struct Spec {
     pub shards: u32,
     /// Range sharding instead of hash sharding.
     pub by_range: bool,
+    /// A `shards` or `regions` count has been parsed, which fixes `by_range`.
     has_explicit_count: bool,
     pub limits: RegionLimits,
     pub balance: Option<BalanceMode>,
     pub replicas: u32,
+    /// Size of the Raft group that assigns shards to groups.
     pub controllers: u32,
+    /// How often groups poll the controller for a new configuration.
     pub poll_interval: Duration,
     pub strategy: MigrationStrategy,
     /// Verify migrations by checksum.
@@ -43,10 +49,11 @@ pub struct Spec {
     pub breaker_threshold: Option<u32>,
     /// `None` disables MVCC.
     pub version_retention: Option<Duration>,
+    /// If set, reads use a snapshot of this age.
     pub read_staleness: Option<Duration>,
     /// Hold or forward requests for migrating shards instead of rejecting them.
     pub forward_requests: bool,
-    /// Workload puts per million that become two-key transactions.
+    /// Workload puts per million that become two-key transactions (the `pairs` option).
     pub txn_ppm: u32,
     pub lock_ttl: Duration,
 }
@@ -59,7 +66,7 @@ pub(super) fn parse_snapshot(reader: &mut Reader<'_, '_>) -> ParseResult<Duratio
     if reader.peek().is_none_or(|token| token.raw == ",") {
         return Ok(Duration::ZERO);
     }
-    let staleness = reader.duration("a snapshot age such as `2s ago`")?;
+    let staleness = reader.duration("a snapshot age")?;
     reader.accept("ago");
     Ok(staleness)
 }
@@ -149,7 +156,7 @@ impl Spec {
             "versions" => {
                 reader.next_token();
                 self.version_retention =
-                    Some(reader.duration("a version retention time such as `5s`")?);
+                    Some(reader.duration("a version retention time")?);
             }
             "reads" => {
                 reader.next_token();
@@ -175,6 +182,7 @@ impl Spec {
                     ));
                 }
                 let expected = "a request rate such as `100/s`";
+                // `amount` returns millionths.
                 self.limits.split_load = (reader.amount(expected, Unit::Rate)? / 1_000_000).max(1);
             }
             "balance" => {
@@ -199,6 +207,7 @@ impl Spec {
     /// Reads `5 machines` and the like.
     fn parse_count(&mut self, reader: &mut Reader<'_, '_>) -> ParseResult<()> {
         let lacks_count = reader.peek_text().starts_with(char::is_alphabetic);
+        // A missing count becomes 0, which is rejected below once the option is known.
         let count =
             if lacks_count { 0 } else { reader.count("a count or an option", 0, 1_000_000)? };
         let option = reader.peek_text();

@@ -3,6 +3,9 @@
 //! On adopting a configuration, the source freezes a shard and the target awaits it. The target
 //! installs chunks through its log, serves and acknowledges; the source then deletes its copy.
 //!
+//! Configurations are numbered by *epoch*. A chunk's *handoff* is the state that lets the target
+//! start serving. A *dual write* is a client write that the source forwards during the copy.
+//!
 //! A group adopts the next configuration only when no shard is incomplete, so being past an epoch
 //! implies having received its shards. Outgoing shards are kept separately by shard and epoch and
 //! do not block progress.
@@ -63,7 +66,7 @@ pub struct GroupBootstrap {
     pub group: GroupId,
     pub initial_config: Rc<Configuration>,
     pub shards: Vec<(ShardId, Rc<ShardData>)>,
-    /// Holds preloaded keys in the ledger until the group starts.
+    /// The node to which the metrics attribute preloaded keys until the group starts.
     pub preload_node: NodeId,
     pub bugs: BugSet,
     pub features: StoreFeatures,
@@ -75,7 +78,7 @@ pub struct StoreFeatures {
     pub version_retention: Option<Duration>,
     /// Hold or forward requests for migrating shards.
     pub forward_requests: bool,
-    /// Also enables leader and replica movement.
+    /// Each shard has its own Raft group. Also enables leader and replica movement.
     pub group_per_shard: bool,
 }
 
@@ -126,7 +129,9 @@ pub struct LocalShard {
 
 #[derive(Clone, Debug)]
 pub enum InstallResult {
+    /// The chunk was added to the target's copy.
     Copied,
+    /// The chunk carried the handoff, so the target now serves the shard.
     Installed(InstalledShard),
     /// The copy restarts.
     ChecksumMismatch,
@@ -348,6 +353,7 @@ impl GroupStore {
         {
             return None;
         }
+        // This chunk carries per-client deduplication and lock state instead of items.
         if let Some(clients) = &chunk.clients {
             copy.cursor.next_client = chunk.end.next_client;
             copy.data.import_clients(clients);
@@ -393,7 +399,7 @@ impl GroupStore {
         Some(InstallResult::Installed(InstalledShard {
             chunk: chunk.clone(),
             data,
-            starts_serving: starts_serving,
+            starts_serving,
         }))
     }
 

@@ -1,7 +1,11 @@
 //! Shard migration strategies.
 //!
-//! All use the same chunks and cursor (`chunk`). They differ in when the source stops serving and
-//! in what is sent first. The target is unaware of the strategy.
+//! All strategies copy in *rounds*. The first round scans the whole shard, and each later one scans
+//! the keys written since the previous one began. A `CopyCursor` tracks the progress: its
+//! `last_key` is `None` between rounds, and it `covers` the shard once the copy has caught up.
+//!
+//! Strategies differ in when the source stops serving and in what is sent first. The target is
+//! unaware of the strategy.
 
 use super::chunk::CopyCursor;
 use super::data::{HandoffState, ShardData, is_next_version};
@@ -22,6 +26,7 @@ const MAX_ROUNDS: u32 = 8;
 pub struct CopyBatch {
     pub items: Vec<Item>,
     pub end: CopyCursor,
+    /// Metadata that the target needs before it can serve, such as deduplication entries and locks.
     pub handoff: Option<Rc<HandoffState>>,
     pub is_final: bool,
 }
@@ -43,7 +48,8 @@ impl CopyBatch {
 }
 
 pub trait MigrationProtocol {
-    /// True if the source may stop serving. The target is ready once it has adopted the epoch.
+    /// True if the source may stop serving. `target_ready` means that the target has adopted the
+    /// configuration that assigns it the shard.
     fn can_cut_over(&self, data: &ShardData, cursor: &CopyCursor, target_ready: bool) -> bool;
 
     /// `stopped` means that the source no longer serves the shard, so its data is frozen.

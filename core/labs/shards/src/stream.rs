@@ -1,5 +1,8 @@
-//! Ordered buffer of writes since a copy began. It lives in the source leader's memory; a new
-//! leader starts empty.
+//! Ordered buffer of the writes to a shard since its migration began. The buffer lives in the
+//! memory of the source group's leader; a new leader starts empty.
+//!
+//! A migration copies in rounds: round 0 sends every key, and each later round sends the writes
+//! since the previous round began. The buffer serves those later rounds without a shard scan.
 
 use super::chunk::CopyCursor;
 use super::data::is_next_version;
@@ -12,7 +15,8 @@ const MAX_STREAM_BYTES: u64 = 1 << 20;
 
 #[derive(Clone, Debug, Default)]
 pub struct WriteStream {
-    /// Consecutive versions without gaps.
+    /// Consecutive writes without gaps. Versions also encode a timestamp, so `is_next_version`
+    /// decides whether two are consecutive.
     items: VecDeque<Item>,
     bytes: u64,
 }
@@ -37,7 +41,7 @@ impl WriteStream {
     }
 
     /// About `bytes` of writes after the cursor, and the advanced cursor. `None` if the next write
-    /// is not buffered.
+    /// is not buffered, or the cursor is in round 0 or partway through a round (`last_key` is set).
     #[must_use]
     pub fn next_batch(&self, cursor: &CopyCursor, bytes: u64) -> Option<(Vec<Item>, CopyCursor)> {
         let first = self.items.partition_point(|item| item.version.0 < cursor.from_version);

@@ -22,12 +22,14 @@ impl FailureDomains {
     /// Counts the `others` in the node's region and in its rack.
     fn colocated(&self, machine: NodeId, others: impl Iterator<Item = NodeId>) -> (usize, usize) {
         let zone = |machine| self.0.get(&machine).copied().unwrap_or_default();
-        let domain = zone(machine);
-        let colocated = others.map(zone).filter(|it| it.0 == domain.0);
-        colocated.fold((0, 0), |(region, rack), it| (region + 1, rack + usize::from(it == domain)))
+        let (region, rack) = zone(machine);
+        let in_region = others.map(zone).filter(|(other_region, _)| *other_region == region);
+        in_region.fold((0, 0), |(region_count, rack_count), (_, other_rack)| {
+            (region_count + 1, rack_count + usize::from(other_rack == rack))
+        })
     }
 
-    /// Peers that would share the moved replica's region and rack. Lower is better.
+    /// Counts the peers that would share the moved replica's region and rack. Lower is better.
     #[must_use]
     pub fn colocation_after_move(
         &self,
@@ -38,7 +40,7 @@ impl FailureDomains {
         self.colocated(to, group.iter().copied().filter(|it| *it != from))
     }
 
-    /// Prefers the home node, then domain diversity, then the fewest replicas.
+    /// Picks the preferred node first, then by domain diversity, then by the fewest replicas.
     #[must_use]
     pub fn place_replicas(
         &self,
@@ -66,7 +68,9 @@ impl FailureDomains {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Topology {
+    /// The region and rack of each node.
     pub zones: FailureDomains,
+    /// Nodes from which all leaders and replicas are to be moved away.
     pub drained: Rc<[NodeId]>,
 }
 
@@ -83,6 +87,7 @@ impl Topology {
         self.drained.contains(&machine)
     }
 
+    /// Estimated encoded size.
     #[must_use]
     pub fn bytes(&self) -> u64 {
         8 * self.zones.0.len() as u64 + 4 * self.drained.len() as u64

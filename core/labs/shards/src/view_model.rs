@@ -1,4 +1,4 @@
-//! Owned, serializable data for the lab's UI.
+//! Owned, serializable data for the UI of the sharded key-value store.
 
 use crate::Process;
 use crate::heat::{self, HeatArea, HeatMap};
@@ -10,7 +10,7 @@ use serde::Serialize;
 use shardlab_runtime::session::EventView;
 use shardlab_runtime::session::Session;
 
-/// The client operations that overlap an area of a heat map.
+/// The client operations in an area of a heat map: a time interval and a range of shards or keys.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Operations {
     /// Total number of operations.
@@ -44,7 +44,7 @@ pub fn stores(session: &Session) -> Vec<ShardedStoreView> {
     session.views::<Process>().filter_map(inspect::store).collect()
 }
 
-/// One gauge reading for each elapsed second.
+/// One sample of the store's monitored metrics (`monitor::GAUGES`) for each elapsed second.
 #[must_use]
 pub fn readings(session: &Session, cluster: usize) -> Vec<GaugeSample> {
     let view = session.cluster_view::<Process>(cluster);
@@ -69,6 +69,7 @@ pub fn heat_map(
 pub fn operations(session: &Session, cluster: usize, area: &HeatArea, limit: usize) -> Operations {
     let Some(view) = session.cluster_view(cluster) else { return Operations::default() };
     let mut count = 0;
+    // `explain` gives access to the trace and turns the returned steps into displayable events.
     let slowest = session.explain(|history| {
         let (total, steps) = heat::operations(history, view, area, limit);
         count = total;

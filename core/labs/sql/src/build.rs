@@ -38,8 +38,10 @@ pub(crate) const INFO: LabInfo = LabInfo {
     metrics: keywords::METRICS,
     suggested_expectation: keywords::SUGGESTED_EXPECTATION,
     commands: keywords::COMMANDS,
+    // The noun for this lab's clusters, each of which has one gateway.
     plural: "gateways",
     max_clusters: 8,
+    // The key-value statements `load` and `traffic` do not apply; SQL clients use `run`.
     holds_keys: false,
     has_clients: false,
     traffic_hint: Some(
@@ -57,7 +59,7 @@ impl Capabilities for Spec {
     }
 
     /// The lab is queried interactively rather than benchmarked.
-    fn shows_metrics_first(&self, _: bool) -> bool {
+    fn shows_metrics_first(&self, _is_only_cluster: bool) -> bool {
         false
     }
 
@@ -70,6 +72,7 @@ impl Capabilities for Spec {
     }
 
     fn nodes(&self, common: &CommonConfig) -> u32 {
+        // In this lab, `common.nodes` is the number of shards.
         common.nodes * self.replicas
     }
 
@@ -89,7 +92,7 @@ impl Setup for Spec {
     type Command = SqlCommand;
 
     fn build(&self, builder: &mut Builder<'_, Process>) -> SqlClusterHandle {
-        let CommonConfig { nodes, timeout, .. } = builder.cluster().common;
+        let CommonConfig { nodes, timeout: (attempt_timeout, _), .. } = builder.cluster().common;
         let bugs: Vec<Bug> = builder.bugs().collect();
         let gateway = builder.register_node("gateway", Role::Controller);
         let shards: Vec<NodeId> = (1..=nodes * self.replicas)
@@ -101,7 +104,7 @@ impl Setup for Spec {
             nodes: shards.as_slice().into(),
             replicas: self.replicas,
             hedge: self.hedge,
-            timeout: timeout.0,
+            timeout: attempt_timeout,
             allow_partial: self.allow_partial,
             hide_partial: bugs.contains(&Bug::HiddenPartialResults),
         };
@@ -129,6 +132,7 @@ impl Setup for Spec {
 impl ClusterSyntax for Spec {
     fn parse(_: &str, reader: &mut Reader<'_, '_>) -> ParseResult<(Self, CommonConfig)> {
         let mut spec = Self::default();
+        // The per-attempt timeout and the overall deadline.
         let timeout = (Duration::seconds(1), Duration::seconds(1));
         // The SQL engine places rows itself, so the strategy is unused.
         let mut common =
@@ -152,6 +156,7 @@ impl CommandHooks for Spec {
         _: &str,
         reader: &mut Reader<'_, '_>,
     ) -> ParseResult<(Vec<String>, SqlCommand)> {
+        // An empty target list means all nodes; `command_request` then selects the gateway.
         Ok((Vec::new(), command::parse_command(reader)?))
     }
 

@@ -21,8 +21,9 @@ pub const TRANSACTION_LOST: &str =
 pub struct ClientStatus {
     /// The client has sent BEGIN, but no COMMIT, ROLLBACK or PREPARE TRANSACTION since.
     pub(super) in_block: bool,
-    /// Some block set a savepoint. An error may have skipped its COMMIT and every later BEGIN, so
-    /// ROLLBACK TO is assumed to resume it.
+    /// The client has set a savepoint in this or an earlier block. That block may still be open,
+    /// because an error may have caused its COMMIT and every later BEGIN to be skipped. ROLLBACK TO
+    /// is therefore assumed to put the session back in a block.
     has_savepoint: bool,
 }
 

@@ -22,7 +22,8 @@ pub struct SqlCommand {
     pub text: Rc<str>,
 }
 
-/// A cheap test for anything that could belong to a schema dump. May give false positives.
+/// A cheap test for anything that could belong to a schema dump, in SQL or in a format with braces.
+/// May give false positives.
 #[must_use]
 pub fn may_be_schema_dump(text: &str) -> bool {
     let text = text.to_ascii_lowercase();
@@ -66,6 +67,7 @@ pub fn completions<'t>(
         }
     };
     let previous_word = rest.split_whitespace().next_back().unwrap_or(";").to_ascii_lowercase();
+    // `shard_key_candidates` lists all columns of a table, and is empty for a global index.
     if previous_word.ends_with(';') {
         STATEMENT_KEYWORDS.into_iter().for_each(add_candidate);
     } else if ["from", "join", "into", "update", "table"].contains(&&*previous_word) {
@@ -82,7 +84,7 @@ pub fn completions<'t>(
 }
 
 /// The statement that reshards a table by `column`, or makes it a reference table if there is none.
-/// Reuses the vendor hash function of other tables to stay colocated with them.
+/// If a table emulates another database's (`vendor`) hash function, reuses it to stay colocated.
 #[must_use]
 pub fn reshard_statement(
     tables: &[TableView],
@@ -106,7 +108,8 @@ pub fn to_scenario_line(client: &str, text: &str) -> String {
     format!("{client}: run {}", lines.join(" "))
 }
 
-/// Parses the SQL after `run`, mapping error spans to scenario positions.
+/// Parses the SQL after `run`, mapping error spans to scenario positions. The caller fills in
+/// `client`.
 pub fn parse_command(reader: &mut Reader<'_, '_>) -> ParseResult<SqlCommand> {
     let mut text = String::new();
     // Start offset of each literal in the SQL and in the scenario.

@@ -1,4 +1,7 @@
 //! The cost of a statement, by shard and by plan stage.
+//!
+//! A stage is one step of a distributed query plan. In a round, the gateway sends a set of shard
+//! requests, each tracked by a `RequestSlot`, and waits for their responses.
 
 use super::statement::{RequestCost, RequestSlot};
 use alloc::vec::Vec;
@@ -19,7 +22,7 @@ pub struct StatementCost {
     pub stage_shards: Vec<Vec<CostEntry>>,
 }
 
-/// Omits `stage_shards`, which follows from messages that are already hashed.
+/// Feeds the run's trace hash. Omits `stage_shards`, which follows from messages already hashed.
 impl Hash for StatementCost {
     fn hash<H: Hasher>(&self, state: &mut H) {
         (self.shard_count, self.rounds, &self.shards, &self.stages).hash(state);

@@ -56,6 +56,7 @@ fn shard_request(shard_request: &ShardRequest) -> String {
         ShardRequest::InTransaction(txn, request) => {
             format!("transaction {}: {}", txn.txn_id, self::shard_request(request))
         }
+        // A shard discards the writes that a prepare does not list, so an empty list rolls back.
         ShardRequest::Prepare { txn_id, write_ids } if write_ids.is_empty() => {
             format!("transaction {txn_id}: roll back")
         }
@@ -206,7 +207,7 @@ pub fn event(event: &SqlEvent, _: &NodeTable) -> EventDescription {
     }
 }
 
-/// The `when` keyword that an event triggers, and the node concerned.
+/// The keyword by which a scenario's `when` statement reacts to this event, and the node concerned.
 #[must_use]
 pub fn trigger(event: &SqlEvent, node: NodeId) -> Option<(&'static str, NodeId)> {
     match event {
@@ -227,7 +228,7 @@ pub fn trigger(event: &SqlEvent, node: NodeId) -> Option<(&'static str, NodeId)>
     }
 }
 
-/// Whether an event is marked on the timeline.
+/// Whether an event is marked on the timeline. A `WithNode` marker is labelled with the node name.
 #[must_use]
 pub fn timeline_marker(event: &SqlEvent) -> TimelineMarker {
     match event {

@@ -14,8 +14,8 @@ pub use shardlab_sql::limits::DEFAULT_WORK_LIMIT;
 use shardlab_sql::parse::parse;
 use shardlab_sql::{Cluster, Dialect, Progress, Reply, SqlResult};
 
-/// Returns the first error or the last result; `None` if the gateway is down or a statement would
-/// block.
+/// Runs SQL statements as `client`. Returns the first error or the last result; `None` if they do
+/// not parse, the gateway is down or a statement would block.
 #[must_use]
 pub fn run_on_copy(
     view: LabView<'_, Process>,

@@ -1,4 +1,12 @@
 //! The SQL gateway: admits statements, drives their request rounds, and enforces timeouts.
+//!
+//! This is the simulated node around `Engine`, which plans statements and tracks transactions
+//! without I/O. A round is one set of requests to the shards and their responses. A statement is
+//! irrevocable once it can no longer be rolled back. If it then times out, it is reported to the
+//! client as pending (`reported_pending`) and keeps running.
+//!
+//! A started statement's `implicit_txn` is `None` outside any transaction, `Some(true)` in a
+//! single-statement transaction, and `Some(false)` in a `BEGIN` block.
 
 use super::client::{ClientStatus, TRANSACTION_LOST, ends_block};
 use super::command::SqlCommand;
@@ -71,7 +79,8 @@ pub struct Gateway {
     clients: Vec<Rc<str>>,
     /// A transaction has begun, in this process or before a restart.
     has_seen_transaction: bool,
-    /// Sequence number of the last ordered trace event. Restarts at 0 on boot.
+    /// Orders statement starts, completions and aborts; their trace events carry it as `seq`.
+    /// Restarts at 0 on boot.
     event_seq: u64,
 }
 
@@ -194,9 +203,12 @@ impl Gateway {
         ctx: Ctx<'_, '_>,
     ) {
         let session = self.session_id(&command.client);
+        // A batch is identified by the ID of its first statement.
         let batch = self.next_statement_id;
         let statements = parse(&command.text, Dialect::Postgres).unwrap_or_default();
         for (statement, span) in statements {
+            // A full queue drops the rest of the batch. Inside a `BEGIN` block, one statement is
+            // still queued as cancelled, so that it fails the transaction when its turn comes.
             let (in_block, is_cancelled) = (status.in_block, self.queue.len() >= MAX_QUEUE_LEN);
             if is_cancelled && !in_block {
                 break;
@@ -673,7 +685,7 @@ impl Gateway {
         };
         let unresponsive = self.in_flight[index].unresponsive_nodes();
         if self.in_flight[index].is_irrevocable {
-            // The client is promised that the change will complete, so the decision must be durable.
+            // The client is told that the change will complete, so the decision must be durable.
             ctx.fence();
             self.event_seq += 1;
             let running = &self.in_flight[index];
@@ -693,6 +705,7 @@ impl Gateway {
             running.skipped_nodes.extend(&unresponsive);
             ctx.set_timer(Timer::Timeout(id), self.config.timeout);
         }
+        // `hide_partial` is a planted bug that returns a partial result without marking it.
         if (self.config.allow_partial || self.config.hide_partial) && is_query {
             self.advance(running, responses, ctx);
             return self.schedule(ctx);

@@ -79,6 +79,7 @@ pub struct SqlShardView {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct TableView {
     pub name: String,
+    /// A caption: the comma-separated column names, or "a global index of …".
     pub columns: String,
     /// Empty for a global index.
     pub shard_key_candidates: Vec<String>,
@@ -149,8 +150,7 @@ pub fn cluster_view(view: LabView<'_, Process>) -> Option<SqlClusterView> {
             rule => format!("by {} of {column}", rule.keyword().to_lowercase()),
         };
         let sizes = || shards.iter().map(|shard| table_size(view, *shard, &table.name));
-        let (rows, bytes): (Vec<u64>, _) =
-            (sizes().map(|it| it.0).collect(), sizes().map(|it| it.1).collect());
+        let (rows, bytes): (Vec<u64>, Vec<u64>) = sizes().unzip();
         let vendor = if let ShardingRule::Vendor(vendor, _) = &table.sharding.rule {
             Some(vendor.keyword())
         } else {

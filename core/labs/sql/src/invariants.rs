@@ -39,7 +39,7 @@ pub struct ResultChecker {
     mismatches: u64,
     /// Event sequence number and description.
     first_mismatch: Option<(u32, String)>,
-    /// Client names; the session ID is the index plus one.
+    /// Client names. A client's session ID in the reference database is its index plus one.
     pub(super) clients: Vec<Rc<str>>,
     /// The next gateway event to apply. Events that wait for the disk can arrive out of order.
     next_seq: u64,
@@ -199,6 +199,7 @@ impl ResultChecker {
     /// Replays a gateway event and describes the mismatch, if any.
     fn apply_event(&mut self, event: &SqlEvent) -> Option<String> {
         match event {
+            // `implicit_txn` is `Some` inside any transaction, whether implicit or explicit.
             SqlEvent::Completed(outcome) if outcome.implicit_txn.is_some() => {
                 self.on_statement_end(outcome)
             }
@@ -315,6 +316,7 @@ impl Invariant<Process> for SqlInvariant {
         }
     }
 
+    /// The trace sequence number of each cluster's first mismatch.
     fn evidence(self, clusters: &[Observed<'_>]) -> Vec<u32> {
         clusters
             .iter()

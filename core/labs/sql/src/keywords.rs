@@ -1,4 +1,6 @@
 //! Scenario keywords of the SQL lab.
+//!
+//! A `KeywordDoc` pairs a keyword with its help text, which may end in an example after a colon.
 
 use shardlab_base::text::KeywordDoc;
 

@@ -11,10 +11,10 @@
 //! it. An unresponsive shard aborts the transaction only before the decision. After a timeout or a
 //! gateway restart, every statement up to COMMIT or ROLLBACK fails (`client.rs`).
 //!
-//! **Timeouts.** A statement that times out fails and names the unresponsive shards. An irrevocable
-//! write is instead reported as pending and retransmitted until every shard acknowledges it, while
-//! other statements wait. The gateway persists such a write before sending it, so it survives a
-//! crash.
+//! **Timeouts.** A statement that times out fails and names the unresponsive shards. A write that
+//! can no longer be rolled back is instead reported as pending and retransmitted until every shard
+//! acknowledges it, while other statements wait. The gateway persists such a write before sending
+//! it, so it survives a crash.
 //!
 //! **Invariant:** every result matches that of a single-node database (`invariants.rs`).
 #![no_std]

@@ -1,4 +1,6 @@
 //! The lab's `Machine`: a node is either the gateway or a shard.
+//!
+//! A `budget` is an optional limit on the work that executing SQL may take.
 
 use super::gateway::{Gateway, GatewaySnapshot};
 use super::message::ScanBatch;
@@ -179,6 +181,7 @@ impl Machine for Process {
         None
     }
 
+    /// This lab does not model disk corruption.
     fn corrupt(_: &mut SqlDurableState, _: &mut Rng) -> bool {
         false
     }

@@ -1,4 +1,8 @@
 //! Messages, timers and trace events of the SQL lab.
+//!
+//! The gateway is the node that plans statements and sends rounds of requests to the shards. The
+//! `Hash` implementations feed the trace hash, which verifies that runs are deterministic;
+//! `tagged!` implements `Hash` with a fixed number for each variant.
 
 use super::client::ClientStatus;
 use super::command::SqlCommand;
@@ -129,7 +133,7 @@ tagged!(Timer { 0 Timeout(payload), 1 Retransmit(payload), 2 Hedge(payload) });
 
 #[derive(Clone, Debug)]
 pub enum SqlEvent {
-    /// A non-transactional statement started.
+    /// A statement started outside any transaction.
     Started { client: Rc<str>, text: Rc<str> },
     /// A statement finished or timed out.
     Completed(Rc<StatementOutcome>),
@@ -144,9 +148,9 @@ pub enum SqlEvent {
     /// A transaction failed because one of its statements was dropped from the queue.
     Aborted {
         client: Rc<str>,
-        /// The dropped statement would have ended the block, so the session has left it.
+        /// The dropped statement would have ended the transaction block, as COMMIT does.
         ends_block: bool,
-        /// Sequence number among the gateway's reports.
+        /// The gateway's event sequence number.
         seq: u64,
     },
 }
@@ -163,8 +167,8 @@ pub struct StatementOutcome {
     /// Includes time spent queued.
     pub latency: Duration,
     pub result: StatementResult,
-    /// `None` outside a transaction, `Some(true)` in a single-statement one, `Some(false)` in a
-    /// block.
+    /// `None` outside a transaction, `Some(true)` in a single-statement one, `Some(false)` in an
+    /// explicit transaction block.
     pub implicit_txn: Option<bool>,
     /// The gateway's event sequence number. Events that wait for the disk can be emitted out of
     /// order.

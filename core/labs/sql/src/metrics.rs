@@ -1,4 +1,8 @@
 //! Statement counts, latencies and costs.
+//!
+//! A statement is *pending* if it timed out while its write is still going to complete. It is then
+//! reported a second time with `was_pending` set; that report is left out of the latency histogram
+//! and the time series. `keywords::METRICS` describes the metric names.
 
 use super::message::{SqlEvent, StatementOutcome, StatementResult};
 use alloc::rc::Rc;
@@ -73,6 +77,7 @@ impl StatementStats {
                 Some(Number::rate(query_count * 1_000_000_000_000 / u128::from(now.0.max(1))))
             }
             "latency" => latency_metric(self.query_latencies.mean()),
+            // Quantiles are given in thousandths.
             "p50" => latency_metric(self.query_latencies.quantile(500)),
             "p99" => latency_metric(self.query_latencies.quantile(990)),
             _ => statement_metric(keyword, &self.last.as_ref()?.outcome),
@@ -89,6 +94,7 @@ fn statement_metric(keyword: &str, outcome: &StatementOutcome) -> Option<Number>
         "rows-read" => Number::count(cost.sum(|entry| entry.rows_scanned)),
         "query-time" => Number::time(outcome.latency.0),
         "result" => {
+            // The first value of the first row, as a fixed-point number.
             let millionths = match outcome.result.reply()?.rows.first()?.first()? {
                 Value::Integer(number) => number.saturating_mul(1_000_000),
                 Value::Real(number) => (number * 1e6) as i64,
@@ -183,6 +189,7 @@ impl MetricsCollector for SqlMetrics {
         }
     }
 
+    /// The sequence number of the trace event that best explains the metric's value.
     fn evidence(&self, keyword: &str, _: &CommonMetrics) -> Option<u32> {
         match keyword {
             "statement-timeouts" => self.first_timeout_seq,
@@ -193,6 +200,7 @@ impl MetricsCollector for SqlMetrics {
         }
     }
 
+    /// The metric for the client called `name`, as in `result(ann)`.
     fn object_metric(&self, keyword: &str, name: &str) -> Option<Number> {
         let (_, stats) = self.clients.iter().find(|(client_name, _)| **client_name == *name)?;
         stats.metric(keyword, stats.last.as_ref().map_or(Time::ZERO, |last| last.at))

@@ -49,6 +49,7 @@ impl ResultChecker {
     }
 
     /// Replays a statement as the gateway starts it. Commit points wait for `on_statement_end`.
+    /// `is_implicit` means that the statement runs in a transaction of its own.
     pub(super) fn on_statement_start(&mut self, client: &Rc<str>, text: &str, is_implicit: bool) {
         let session = self.session_id(client);
         let Some(statement) = parse_statement(text).filter(|it| !is_commit_point(it)) else {
@@ -68,15 +69,17 @@ impl ResultChecker {
     /// Checks a completed statement and describes the mismatch, if any.
     pub(super) fn on_statement_end(&mut self, outcome: &StatementOutcome) -> Option<String> {
         let StatementOutcome { client, text, result, implicit_txn, .. } = outcome;
+        // `implicit_txn` is `None` outside a transaction and `Some(false)` in an explicit block.
         let session = self.session_id(client);
         let commit = Statement::Transaction(TransactionControl::Commit);
         let commit_statement = parse_statement(text).filter(is_commit_point);
         let failed = match result {
+            // Some nodes have not responded, so there is no complete result to compare.
             StatementResult::Pending(_) | StatementResult::Partial { .. } => return None,
             StatementResult::TimedOut(_) => true,
             StatementResult::Error(error) => {
                 // The reference cannot reproduce writes lost in a shard restart, a rejected
-                // scatter or a per-node resource limit.
+                // scatter-gather query or a per-node resource limit.
                 matches!(
                     error.state,
                     SqlState::TransactionRollback | SqlState::ProhibitedSqlStatementAttempted
@@ -104,7 +107,7 @@ impl ResultChecker {
         mismatch
     }
 
-    /// Fails a client's transaction, and optionally ends its block.
+    /// Fails a client's transaction. Unless `ends_block`, its BEGIN block stays open as failed.
     pub(super) fn abort(&mut self, client: &Rc<str>, ends_block: bool) {
         let session = self.session_id(client);
         self.expected_results.remove(&session);
@@ -116,7 +119,8 @@ impl ResultChecker {
     pub(super) fn on_gateway_restart(&mut self, committed: &[Rc<str>]) {
         for index in 0..self.clients.len() {
             if !committed.contains(&self.clients[index]) {
-                self.reference.fail_transaction(index as u32 + 1, true);
+                let (session, ends_block) = (index as u32 + 1, true);
+                self.reference.fail_transaction(session, ends_block);
             }
         }
         self.resume_waiters();

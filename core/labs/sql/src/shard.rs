@@ -39,6 +39,7 @@ pub struct Shard {
     state: ShardState,
     /// Planted bug: acknowledge writes before they are durable.
     early_ack: bool,
+    /// Whether reads scan in batches, between which the gateway may cancel them.
     cancellable: bool,
     reads: Vec<PendingRead>,
 }
@@ -144,7 +145,7 @@ impl Shard {
         }
         let is_new = seq > last_seq;
         let rows_scanned = if is_new { self.state.apply_write(seq, &request.payload) } else { 0 };
-        let result = self.state.last_write.1.clone();
+        let (_, result) = self.state.last_write.clone();
         let response = Message::Response(Rc::new(ResponseEnvelope {
             request_id: request.request_id,
             payload: result,
@@ -160,6 +161,7 @@ impl Shard {
                 budget: self.state.store.budget,
             });
         } else {
+            // Holds back the response until the original write is durable.
             ctx.fence();
         }
         if !self.early_ack {
@@ -186,6 +188,7 @@ impl Shard {
         });
         self.scan_next_batch(self.reads.len() - 1, ctx);
     }
+    /// Simulates scan time with a message to this node, whose cost depends on its row count.
 
     fn scan_next_batch(&mut self, index: usize, ctx: Ctx<'_, '_>) {
         let PendingRead { response, remaining_rows, .. } = &mut self.reads[index];

@@ -62,6 +62,7 @@ impl Spec {
                 if timeout < Duration::millis(1) {
                     return reader.expected("a timeout of at least 1ms");
                 }
+                // The per-attempt timeout and the overall deadline are the same.
                 common.timeout = (timeout, timeout);
             }
             _ => {

@@ -1,4 +1,7 @@
 //! State of queued and running statements, including the shard requests of the current round.
+//!
+//! The gateway (the coordinating node) runs a statement in *rounds*: it sends requests to shards in
+//! parallel and waits for all responses. A node's index is `shard + replica * shard_count`.
 
 use super::cost::StatementCost;
 use super::message::{HedgeStats, RequestEnvelope, ResponseEnvelope, ShardRequestId};
@@ -72,6 +75,7 @@ impl QueuedStatement {
 #[derive(Clone, Debug)]
 pub(super) struct RequestSlot {
     pub shard: u32,
+    /// The stage of the distributed plan that the request executes, if any.
     pub stage: Option<u32>,
     pub payload: Rc<ShardRequest>,
     first_replica: u32,
@@ -136,18 +140,18 @@ pub(super) struct RunningStatement {
     pub queued: QueuedStatement,
     pub job: StatementJob,
     pub plan: Option<Rc<Plan>>,
-    /// Engine state to restore if a non-transactional write times out.
+    /// The gateway's SQL engine state, to restore if a non-transactional write times out.
     pub engine_backup: Option<Box<Gateway>>,
     pub slots: Vec<RequestSlot>,
     round: u32,
     round_started_at: Time,
-    /// Set if the current round writes.
+    /// The gateway's sequence number for the current round's write; `None` if it only reads.
     pub write_seq: Option<u64>,
     /// The statement can no longer be rolled back and must run to completion.
     pub is_irrevocable: bool,
     /// The statement is waiting for a lock.
     pub is_blocked: bool,
-    /// The gateway's `event_seq` when the statement started.
+    /// The gateway's `event_seq`, a count of statement starts and ends, when this one started.
     pub start_seq: u64,
     /// The gateway's `event_seq` at the last attempt to acquire the lock.
     pub last_attempt_seq: u64,
@@ -348,7 +352,7 @@ impl RunningStatement {
         slots.into_iter().map(into_response).collect()
     }
 
-    /// Resets timing after a gateway restart.
+    /// Resets timing after a gateway restart and marks the write as reported to be pending.
     pub(super) fn resume(&mut self, now: Time) {
         (self.round_started_at, self.queued.started_at, self.reported_pending) = (now, now, true);
     }

@@ -33,6 +33,7 @@ impl CompletionStatus {
             StatementResult::Done(_) => Self::Succeeded,
             StatementResult::Partial { .. } => Self::Partial,
             StatementResult::Error(_) => Self::Failed,
+            // `Pending` is a write that timed out but will still complete.
             StatementResult::TimedOut(_) | StatementResult::Pending(_) => Self::TimedOut,
         }
     }
@@ -138,6 +139,8 @@ impl StatementView {
         }
         let slowest = cost.slowest().map(|entry| entry.index);
         let replicas = outcome.hedge_stats.replicas.max(1);
+        // A shard is labeled with its nodes. Replica `r` of shard `s` has node index
+        // `s + r * shard_count`, and node names count from `n1`.
         let name = |index: u32| {
             let nodes = (0..replicas).map(|it| format!("n{}", index + it * cost.shard_count + 1));
             nodes.collect::<Vec<_>>().join(" ")

@@ -2,6 +2,7 @@
 //!
 //! A completed statement is identified by the sequence number of its trace event. Results can have
 //! millions of rows, so they stay in the session and are fetched a window at a time.
+//! A `Session` is a simulation run, not an SQL session, and `cluster` arguments are indexes.
 
 use crate::Process;
 use crate::dry_run::run_on_copy;
@@ -50,7 +51,8 @@ pub struct Baseline {
     pub plan_changed: bool,
 }
 
-/// The costs of two executions, each in the order of `CompletedStatement::cost_summary`.
+/// The costs of two executions, each as shards contacted, rows scanned, bytes transferred and
+/// latency in microseconds.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct CostComparison {
     /// SQL text of the second execution.
@@ -158,13 +160,14 @@ pub fn compare_costs(session: &Session, before: u32, after: u32) -> Option<CostC
 #[must_use]
 pub fn schema_change(session: &Session, cluster: usize) -> Option<SchemaChange> {
     let history = history(session, cluster);
-    let changed_at = statement_view::queries_around_ddl(history)?.0.seq;
+    let (ddl, _) = statement_view::queries_around_ddl(history)?;
+    let ddl_seq = ddl.seq;
     // Keep only the first execution after the change: later ones may hit unrelated faults.
     let mut relevant: Vec<CompletedStatement> = Vec::new();
     for statement in history {
         if !relevant
             .iter()
-            .any(|it| it.seq > changed_at && it.outcome.text == statement.outcome.text)
+            .any(|it| it.seq > ddl_seq && it.outcome.text == statement.outcome.text)
         {
             relevant.push(statement.clone());
         }

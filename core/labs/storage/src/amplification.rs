@@ -63,11 +63,14 @@ pub fn expected(
             let height = ONE * i64::from(tree.height() + 1);
             let inverse_fill = fraction_millionths(100, 69);
             ExpectedAmplification {
+                // One WAL write, plus the page and its journal copy. At best all of a page's
+                // entries share those two writes; at worst one entry pays for them.
                 write: (3 * ONE, ONE + 2 * entries_per_page),
                 read: (height, height),
                 space: (ONE, 2 * inverse_fill),
             }
         }
+        // The configuration does not match the engine.
         _ => ExpectedAmplification { write: (0, 0), read: (0, 0), space: (0, 0) },
     }
 }

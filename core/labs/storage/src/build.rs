@@ -77,6 +77,7 @@ impl Setup for Spec {
         EngineNode(node)
     }
 
+    /// The node that represents the cluster, which here is the only one.
     fn coordinator(built: &EngineNode) -> NodeId {
         built.0
     }

@@ -1,4 +1,6 @@
 //! Human-readable descriptions of timers and trace events.
+//!
+//! This lab has no messages or requests, so those types are empty enums.
 
 use super::message::CompletedStorageOp;
 use super::{EngineEvent, Message, Request, Timer};
@@ -33,6 +35,7 @@ fn bytes(count: u64) -> String {
     Number::bytes(count).format()
 }
 
+/// Returns the event's kind (a short tag) and its text, as does `background`.
 fn operation(operation: &CompletedStorageOp) -> (&'static str, String) {
     let CompletedStorageOp { worker, key, latency, response, .. } = operation;
     let (kind, action) = match response {
@@ -46,7 +49,8 @@ fn operation(operation: &CompletedStorageOp) -> (&'static str, String) {
             ("scanned", format!("scans {} starting at key {key}", pluralize(found.len(), "key")))
         }
     };
-    if operation.mvcc.snapshot_scan_limit.is_some() {
+    let is_snapshot_scan = operation.mvcc.snapshot_scan_limit.is_some();
+    if is_snapshot_scan {
         return (kind, format!("the snapshot reader {action} in {latency}"));
     }
     (kind, format!("worker {} {action} in {latency}", worker + 1))
@@ -84,6 +88,7 @@ pub fn event(event: &EngineEvent, _: &NodeTable) -> EventDescription {
             let text = format!("recovered {keys} after reading {bytes_read}");
             EventDescription::new(TimelineLane::Protocol, "opened", text)
         }
+        // The `Network` lane also holds routine timers and disk I/O.
         EngineEvent::Opened(_) => EventDescription::new(
             TimelineLane::Network,
             "opened",
@@ -110,7 +115,7 @@ pub fn event(event: &EngineEvent, _: &NodeTable) -> EventDescription {
     }
 }
 
-/// The `when` keyword that an event triggers, and the node it concerns.
+/// The keyword by which a scenario's `when` statement reacts to the event, and the node concerned.
 #[must_use]
 pub fn trigger(event: &EngineEvent, node: NodeId) -> Option<(&'static str, NodeId)> {
     let keyword = match event {
@@ -134,6 +139,7 @@ pub fn trigger(event: &EngineEvent, node: NodeId) -> Option<(&'static str, NodeI
     Some((keyword, node))
 }
 
+/// Whether the timeline marks the event. `WithNode` labels the marker with the node's name.
 #[must_use]
 pub fn marker(event: &EngineEvent) -> TimelineMarker {
     match event {

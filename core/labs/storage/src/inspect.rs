@@ -30,7 +30,8 @@ pub fn state_fields(process: &Process, _: &NodeTable) -> Vec<(String, String)> {
     ]);
     match process.engine() {
         DiskEngine::Lsm(lsm) => {
-            rows.push(line("Memtable", bytes(lsm.memtables().0.bytes)));
+            let (active_memtable, _) = lsm.memtables();
+            rows.push(line("Memtable", bytes(active_memtable.bytes)));
             rows.push(line("Levels", lsm.levels().runs.len().to_string()));
         }
         DiskEngine::Btree(tree) => {
@@ -64,6 +65,7 @@ pub struct EngineView {
     pub versions: Option<(u64, u32)>,
     /// Write, read and space amplification.
     pub measured: [Option<Number>; 3],
+    /// Textbook estimates of the same three factors.
     pub expected: Option<ExpectedAmplification>,
 }
 
@@ -138,6 +140,7 @@ fn lsm(tree: &Lsm) -> LsmView {
 }
 
 fn btree(tree: &Btree, files: &Files) -> BtreeView {
+    const MAX_DEPTH: usize = 16;
     let pool = tree.pool();
     let mut levels = Vec::new();
     let mut row = Vec::from([tree.root_and_page_count().0]);
@@ -160,13 +163,13 @@ fn btree(tree: &Btree, files: &Files) -> BtreeView {
         }
         levels.push(level);
         // Limit the depth, because corrupt pages may form a cycle.
-        row = if levels.len() < 16 { next_row } else { Vec::new() };
+        row = if levels.len() < MAX_DEPTH { next_row } else { Vec::new() };
     }
     let checkpoint = tree
         .checkpoint()
         .map(|it| (u64::from(it.total_steps - it.remaining_steps()), u64::from(it.total_steps)));
     let cache = (pool.len() as u64, pool.capacity() as u64);
-    BtreeView { levels, cache, checkpoint: checkpoint }
+    BtreeView { levels, cache, checkpoint }
 }
 
 #[must_use]

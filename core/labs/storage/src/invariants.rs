@@ -16,11 +16,13 @@ pub use shardlab_runtime::lab::NoMonitor;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct StorageInvariant(usize);
 
+/// These invariants are decided from metrics alone, so they need no trace monitor.
 type StorageCheckInput<'p> = CheckInput<'p, NoMonitor, EngineMetrics>;
 
 impl StorageInvariant {
     fn is_durability(self) -> bool {
-        INVARIANTS[self.0].0 == CRASH_SAFE
+        let (keyword, _) = INVARIANTS[self.0];
+        keyword == CRASH_SAFE
     }
 
     fn violations(self, input: StorageCheckInput<'_>) -> Violations {
@@ -58,6 +60,7 @@ impl Invariant<Process> for StorageInvariant {
         }
     }
 
+    /// The sequence number of each cluster's first violating trace event.
     fn evidence(self, clusters: &[StorageCheckInput<'_>]) -> Vec<u32> {
         clusters.iter().filter_map(|input| self.violations(*input).first_event).collect()
     }

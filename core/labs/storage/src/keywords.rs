@@ -29,7 +29,7 @@ pub const OPTIONS: &[KeywordDoc] = &[
     ("think", "think time between a worker's operations: think 100us"),
 ];
 
-/// Triggers for `when`.
+/// Events that a scenario's `when` statement can wait for.
 pub const EVENTS: &[KeywordDoc] = &[
     ("stalled", "a write stall began"),
     ("flushed", "a memtable was flushed"),

@@ -39,11 +39,13 @@ impl Lab for Process {
     type Spec = Spec;
     type Event = EngineEvent;
     type Metrics = metrics::EngineMetrics;
+    // This lab's invariants depend only on its metrics, so it needs no separate checker state.
     type Monitor = invariants::NoMonitor;
     type Invariant = invariants::StorageInvariant;
     type Bug = bugs::Bug;
 
     const INFO: &LabInfo = &build::INFO;
+    /// Each planted bug with its keyword and description.
     const BUGS: &[(bugs::Bug, &str, &str)] = bugs::BUGS;
     const FORMAT: Formatters<Self> = Formatters {
         state: inspect::state_fields,

@@ -1,4 +1,5 @@
-//! The lab's `Machine`: an embedded storage engine, its disk and its workers.
+//! The storage lab's simulated node: an embedded storage engine, its disk and its workers. A worker
+//! is a closed-loop client that runs one operation at a time.
 
 use super::message::{CompletedStorageOp, EngineEvent, MvccInfo, RecoveryReport, Timer};
 use super::workload::EngineWorkload;
@@ -25,7 +26,8 @@ pub struct EngineNodeConfig {
 #[derive(Clone, Debug, Default)]
 pub struct EngineDisk {
     pub files: Files,
-    /// Also set after a wipe, so that the next boot counts as a recovery.
+    /// Whether the disk was ever written to. Also set after a wipe, so that the next boot counts as
+    /// a recovery.
     pub has_run: bool,
 }
 
@@ -40,7 +42,7 @@ pub struct Process {
     config: Rc<EngineNodeConfig>,
     engine: DiskEngine,
     mvcc: Option<Box<Mvcc>>,
-    /// The open snapshot, read by the last worker.
+    /// The open snapshot. An extra worker, numbered after the workload's own, scans it.
     snapshot: Option<Timestamp>,
     /// The files including writes that are not durable yet.
     files: Files,
@@ -85,6 +87,7 @@ impl Process {
     }
 
     fn start_next_op(&mut self, worker: u32, ctx: Ctx<'_, '_>) {
+        // Only the snapshot reader has no slot in `follow_up`.
         let Some(follow_up) = self.follow_up.get_mut(worker as usize) else {
             return self.step_snapshot_reader(worker, ctx);
         };
@@ -185,6 +188,7 @@ impl Process {
                 self.files.apply(change.clone());
             }
             ctx.persist(WriteBatch(changes));
+            // The timer fires only once the write above is durable.
             ctx.set_timer(Timer::WriteCompleted, Duration::ZERO);
         }
     }

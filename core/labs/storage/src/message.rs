@@ -42,6 +42,7 @@ impl Hash for Request {
 pub enum Timer {
     /// The startup reads have finished.
     Recovered,
+    /// A worker, one of the workload's concurrent clients, issues its next operation.
     NextOp {
         worker: u32,
     },
@@ -88,15 +89,16 @@ pub struct CompletedStorageOp {
     pub bytes_written: u64,
     /// All disk reads since the previous completed operation.
     pub bytes_read: u64,
+    /// Current total size of the engine's files.
     pub file_bytes: u64,
     pub mvcc: MvccInfo,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct MvccInfo {
-    /// `None` without MVCC.
+    /// Number of stored versions; `None` without MVCC.
     pub version_count: Option<u64>,
-    /// Set only for scans of the open snapshot.
+    /// The scan's maximum number of keys. Set only for scans of the open snapshot.
     pub snapshot_scan_limit: Option<u32>,
 }
 

@@ -11,11 +11,13 @@ use shardlab_storage::disk::{BackgroundEvent, StorageResponse};
 #[derive(Clone, Debug, Default)]
 pub struct EngineMetrics {
     pub model: ReferenceModel,
+    /// Number of times the engine has started, including recoveries.
     pub open_count: u32,
     /// Logical bytes written by workers.
     pub user_bytes: u64,
     pub disk_bytes_written: u64,
     pub disk_bytes_read: u64,
+    /// Current total size of the engine's files.
     pub file_bytes: u64,
     /// Includes scans.
     pub read_latency: Histogram,
@@ -106,6 +108,7 @@ impl EngineMetrics {
         let time = |latency: Duration, samples: &Histogram| {
             (samples.total() > 0).then(|| Number::time(latency.0))
         };
+        // Quantiles are given in thousandths.
         match name {
             "write-amplification" => ratio(self.disk_bytes_written, self.user_bytes),
             "read-amplification" => ratio(self.point_read_blocks, self.point_reads),
@@ -198,6 +201,7 @@ impl MetricsCollector for EngineMetrics {
             }
         }
     }
+    /// Sequence number of the trace event that best explains the metric `name`.
 
     fn evidence(&self, name: &str, _: &CommonMetrics) -> Option<u32> {
         match name {

@@ -1,4 +1,5 @@
-//! Read-cost attribution. This lab sends no messages.
+//! Every lab must classify its messages, so that the runtime can attribute costs to client reads.
+//! The storage lab sends none: its `Message` is an empty enum.
 
 use super::{EngineEvent, Message, Process};
 use shardlab_runtime::lab::{MessageRole, ReadAttribution};

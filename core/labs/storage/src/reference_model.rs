@@ -1,4 +1,6 @@
 //! A reference model of acknowledged writes, against which reads and crash recovery are checked.
+//!
+//! An entry whose `value_len` is `None` is a tombstone.
 
 use super::message::{CompletedStorageOp, RecoveryReport};
 use core::ops::Bound;
@@ -31,7 +33,7 @@ impl AckedWrites {
                     || [Some(self.last), self.previous]
                         .into_iter()
                         .flatten()
-                        .any(|it| it.1.value_len.is_none())
+                        .any(|(_, entry)| entry.value_len.is_none())
             }
         }
     }
@@ -63,6 +65,7 @@ impl ReferenceModel {
 
     /// Records a write or checks a read. Returns false if the read is incorrect.
     pub fn record_or_check(&mut self, at: Time, completed: &CompletedStorageOp) -> bool {
+        // A scan of the open snapshot must return exactly the snapshot's live entries.
         if let (Some(count), StorageResponse::Scanned(found)) =
             (completed.mvcc.snapshot_scan_limit, &completed.response)
         {

@@ -1,4 +1,5 @@
-//! The workers' workload, such as `10000 keys, value 100B, 8 workers, reads 50%, zipf 0.99`.
+//! The workload that concurrent workers run against a storage engine, configured by options such as
+//! `10000 keys, value 100B, 8 workers, reads 50%, zipf 0.99`.
 
 use alloc::string::String;
 use shardlab_base::text::quantity::{Quantity, Unit};
@@ -96,6 +97,7 @@ impl EngineWorkload {
             }
             "zipf" => {
                 reader.next_token();
+                // Amounts are parsed in millionths.
                 let exponent =
                     reader.amount("a Zipf exponent such as `0.99`", Unit::Unitless)? / 1_000;
                 if exponent > MAX_ZIPF_EXPONENT {
@@ -174,6 +176,8 @@ impl EngineWorkload {
         if self.ycsb.is_some() && op_index < u64::from(self.keys) {
             return (StorageOp::Put { key: op_index as Key, value_len: self.value_bytes }, None);
         }
+        // In YCSB, the writes of D and E insert new keys, E's scans have a uniformly random length,
+        // and F's writes are read-modify-writes.
         match (self.ycsb, self.random_op(keys, op_index, *inserted, rng)) {
             (Some(b'd' | b'e'), StorageOp::Put { value_len: len, .. }) => {
                 *inserted += 1;

@@ -1,4 +1,8 @@
 //! Parses a `database` declaration and builds its nodes.
+//!
+//! Transactions come from scripted sessions (`t1: read x`) and from an optional built-in workload,
+//! whose clients run on node `c`. An unreplicated database hosts the sessions itself; a replicated
+//! one gets a separate client node, `s`, for them.
 
 use super::bugs::{self, Bug};
 use super::clients;
@@ -39,6 +43,7 @@ pub(crate) const INFO: LabInfo = LabInfo {
     commands: keywords::COMMANDS,
     plural: "databases",
     max_clusters: 16,
+    // The generic `load` and `traffic` statements do not apply to this lab.
     holds_keys: false,
     has_clients: false,
     supports_join: false,
@@ -53,6 +58,7 @@ impl Capabilities for Spec {
     fn uses_wall_clock(&self, _: &CommonConfig, _: ScenarioActivity) -> bool {
         self.hybrid_clock
     }
+    /// The initial rows, which metrics can refer to by name.
 
     fn objects(&self) -> Vec<&str> {
         self.rows.iter().map(|(name, _)| &**name).collect()
@@ -76,6 +82,7 @@ impl Capabilities for Spec {
 }
 
 impl Setup for Spec {
+    /// The node that hosts the scripted sessions, which represents the cluster as its coordinator.
     type Built = NodeId;
     type Process = Process;
     type Mode = NoMode;
@@ -91,6 +98,7 @@ impl Setup for Spec {
         let (bugs, early_ack) =
             (bugs::engine_bugs(&enabled), enabled.contains(&Bug::AckBeforeSync));
         let (rows, has_workload) = (self.rows.as_slice().into(), self.workload.is_some());
+        // Read-only transactions also commit through Raft, in case the leader has been deposed.
         let log_read_only = self.replicas > 1;
         let db_config = Rc::new(DatabaseConfig {
             product,
@@ -120,11 +128,12 @@ impl Setup for Spec {
             None => builder.install(nodes[0], Config::Database(db_config)),
             Some(session_node) => {
                 let members = Rc::new(Membership::from_voters(nodes.to_vec()));
+                let (min_election_timeout, _) = self.election_timeout;
                 let raft = Rc::new(raft::Config {
                     members,
                     election_timeout: self.election_timeout,
                     heartbeat_interval: Duration(
-                        self.election_timeout.0.0 / HEARTBEATS_PER_ELECTION_TIMEOUT,
+                        min_election_timeout.0 / HEARTBEATS_PER_ELECTION_TIMEOUT,
                     ),
                     ..raft::Config::default()
                 });
@@ -173,6 +182,7 @@ impl ClusterSyntax for Spec {
         let like = ("like", "the database product to emulate: like mysql repeatable-read");
         match preceding {
             [] => levels().into_iter().chain([like]).collect(),
+            // Only the cluster's name has been typed, as in `database a:`.
             [name] if name.ends_with(':') => levels().into_iter().chain([like]).collect(),
             [.., "like"] => products(),
             [.., "like", _] => levels(),
@@ -207,6 +217,7 @@ impl CommandHooks for Spec {
         reader: &mut Reader<'_, '_>,
     ) -> ParseResult<(Vec<String>, SessionCommand)> {
         let step = step::parse(keyword, reader)?;
+        // An empty target list addresses all nodes. `set_session` fills in the session name.
         Ok((Vec::new(), SessionCommand { session: Arc::default(), step }))
     }
 

@@ -130,8 +130,11 @@ impl WorkloadClients {
             .filter(|(_, share)| ctx.rng.bernoulli(*share))
             .map_or(txn_kind, |(kind, _)| kind);
         // All clients share one insert sequence, so they count as client 0 of 1.
-        let mut sample_row =
-            || self.keys.sample(OpKind::Get, ctx.rng, self.inserted as u64, (0, 1)) as usize;
+        let client_index_and_count = (0, 1);
+        let mut sample_row = || {
+            self.keys.sample(OpKind::Get, ctx.rng, self.inserted as u64, client_index_and_count)
+                as usize
+        };
         let from = sample_row();
         let mut to = sample_row();
         if to == from {
@@ -159,6 +162,7 @@ impl WorkloadClients {
         let (rows, for_update) = (&self.config.rows, self.config.workload.for_update);
         if (client.txn_kind, client.step) == (TxnKind::Insert, 0) {
             // Use a fresh name for each attempt, as the previous one may exist by now.
+            // Once the names run out, increment the first row instead.
             (client.txn_kind, client.rows[0]) = match self.inserted < MAX_INSERTS {
                 true => (TxnKind::Insert, rows.len() + self.inserted),
                 false => (TxnKind::Add, 0),
@@ -171,6 +175,8 @@ impl WorkloadClients {
         };
         let read = |slot: usize| WorkloadOp::Read { row: row(slot), for_update };
         let write = |slot: usize, assignment| WorkloadOp::Write(row(slot), assignment);
+        // `Add` increments on the server, whereas `Increment` reads and then writes. A commit's
+        // `expected_delta` is the intended change to the sum of all rows.
         let op = match (client.txn_kind, client.step) {
             (TxnKind::Scan, 0) => {
                 WorkloadOp::Scan { start_row: row(0), count: client.amount as u32 }
@@ -245,6 +251,7 @@ impl WorkloadClients {
             );
         }
         let sent_commit = self.clients[client_id as usize].is_committing();
+        // `end_attempt` turns `TimedOut` into `Unknown` for a commit.
         self.end_attempt(
             client_id,
             if sent_commit { TxnAttemptOutcome::TimedOut } else { TxnAttemptOutcome::Aborted },

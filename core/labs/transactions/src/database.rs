@@ -1,5 +1,7 @@
-//! A database node: maps scripted sessions and named rows onto the isolation engine. Workload
-//! requests are handled in `serve`.
+//! A database node: maps scripted sessions and named rows onto the isolation engine.
+//!
+//! A session executes *steps*, the statements written in a scenario. Requests from the *workload*
+//! (generated clients) are handled in `serve`.
 
 use super::level::DatabaseProduct;
 use super::machine::{CommitBatch, DatabaseConfig, DatabaseDisk, DatabaseWrite, Process};
@@ -29,7 +31,7 @@ struct Session {
     name: Arc<str>,
     transaction: Option<TransactionId>,
     previous_txn: Option<TransactionId>,
-    /// The first transaction since the last commit. Retries inherit its age.
+    /// The first transaction since the last commit. Retries inherit its deadlock-prevention age.
     first_attempt: Option<TransactionId>,
     blocked_step: Option<SessionStep>,
     /// Steps submitted while blocked.
@@ -40,12 +42,13 @@ struct Session {
 
 #[derive(Clone, Debug)]
 pub struct Database {
+    /// The modeled database, such as PostgreSQL, which determines what level names mean.
     product: DatabaseProduct,
     pub(super) level: IsolationLevel,
     pub(super) engine: Engine,
     /// Indexed by key.
     row_names: Vec<Arc<str>>,
-    /// Indexed by savepoint label.
+    /// Indexed by the engine's numeric `SavepointName`.
     savepoint_names: Vec<Arc<str>>,
     sessions: Vec<Session>,
     /// The session of each transaction.
@@ -62,6 +65,7 @@ pub struct Database {
     pub(super) log_read_only: bool,
     /// Unknown sessions may have been connected before the restart.
     has_restarted: bool,
+    /// Timestamps come from a hybrid logical clock instead of a commit counter.
     hybrid_clock: bool,
 }
 
@@ -311,7 +315,7 @@ impl Database {
                 let Some(index) = self.sessions.iter().position(owns_txn) else { continue };
                 if let Some(step) = self.sessions[index].blocked_step.take() {
                     let result = self.to_step_result(result);
-                    self.report(index, (step, result, None), ctx);
+                    self.report(index, step, result, None, ctx);
                 }
             }
             let is_ready = |it: &Session| it.blocked_step.is_none() && !it.queue.is_empty();
@@ -329,7 +333,7 @@ impl Database {
         {
             return self.report(
                 index,
-                (step, StepResult::Failed(StepError::ConnectionLost), None),
+                step, StepResult::Failed(StepError::ConnectionLost), None,
                 ctx,
             );
         }
@@ -386,7 +390,7 @@ impl Database {
                 }
             }
         };
-        self.report(index, (step, result, begin_level), ctx);
+        self.report(index, step, result, begin_level, ctx);
     }
 
     fn to_step_result(&self, status: isolation::StatementStatus) -> StepResult {
@@ -423,14 +427,16 @@ impl Database {
         }
     }
 
-    /// Emits a step's result once all commits so far are durable.
+    /// Updates the session, persists a commit, and emits the step's result once all commits so far
+    /// are durable. `begin_level` is set if the step began a transaction.
     fn report(
         &mut self,
         index: usize,
-        step: (SessionStep, StepResult, Option<IsolationLevel>),
+        step: SessionStep,
+        result: StepResult,
+        begin_level: Option<IsolationLevel>,
         ctx: Ctx<'_, '_>,
     ) {
-        let (step, result, begin_level) = step;
         let (mut examined, mut writes, mut undone) = (None, Vec::new(), Vec::new());
         let accesses = self.engine.take_accesses();
         let session_accesses = match &mut self.access_log {
@@ -516,6 +522,7 @@ impl Database {
             ctx.persist(DatabaseWrite::Rows(CommitBatch(write_set)));
         }
         if !self.early_ack {
+            // The fence holds later effects until in-flight writes are durable.
             ctx.fence();
             ctx.trace(event);
             rollback_event.into_iter().for_each(|event| ctx.trace(event));

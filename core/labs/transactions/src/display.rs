@@ -1,4 +1,7 @@
-//! Formats the lab's messages, timers and trace events.
+//! Formats the transactions lab's messages, timers and trace events.
+//!
+//! A *step* is a statement that the scenario scripts for a named session. The *workload* consists
+//! of generated transactions, which numbered clients run.
 
 use super::level;
 use super::message::{
@@ -142,7 +145,10 @@ pub fn error(error: &StepError) -> String {
 pub fn describe_outcome(outcome: &StepOutcome) -> String {
     match &outcome.result {
         StepResult::Begun => match outcome.begin_level {
-            Some(level) => format!("begins a {} transaction", level::name(level).1),
+            Some(level) => {
+                let (_product, keyword) = level::name(level);
+                format!("begins a {keyword} transaction")
+            }
             None => String::from("begins"),
         },
         StepResult::Rows(rows) if rows.is_empty() => String::from("reads no rows"),
@@ -190,6 +196,7 @@ fn kind(outcome: &StepOutcome) -> &'static str {
     }
 }
 
+/// Background events share the `Network` lane with messages, timers and disk I/O.
 #[must_use]
 pub fn event(event: &DatabaseEvent, nodes: &NodeTable) -> EventDescription {
     match event {
@@ -263,7 +270,7 @@ pub fn event(event: &DatabaseEvent, nodes: &NodeTable) -> EventDescription {
     }
 }
 
-/// The `when` keyword that an event triggers, and the node concerned.
+/// The keyword by which a scenario's `when` statement can react to this event, and its node.
 #[must_use]
 pub fn trigger(event: &DatabaseEvent, node: NodeId) -> Option<(&'static str, NodeId)> {
     match event {

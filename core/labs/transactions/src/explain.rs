@@ -1,4 +1,7 @@
 //! Explanations for the UI: abort causes, locks, version visibility and dependency edges.
+//!
+//! A step is one statement of a scripted session. Its `reads`, `writes` and `examined` list
+//! versions as (row index, version index); `examined` includes those that failed the predicate.
 
 use super::database::Database;
 use super::history::TransactionStatus;
@@ -94,7 +97,7 @@ impl Database {
                 LockMode::Update => "update",
                 LockMode::Exclusive => "exclusive",
             };
-            SessionLockView { session: self.owner_name(txn), target: target, mode, granted }
+            SessionLockView { session: self.owner_name(txn), target, mode, granted }
         };
         self.engine.list_locks().into_iter().map(to_view).collect()
     }
@@ -137,6 +140,7 @@ pub fn dependencies(db: &DatabaseView) -> Vec<(DependencyEdge, bool)> {
                 if let Some((from, to)) =
                     endpoints.filter(|_| version.status == TransactionStatus::Committed)
                 {
+                    // For an anti-dependency, the third transaction that wrote the version read.
                     let premise_txn = version
                         .writer
                         .filter(|writer_txn| ![from, to].contains(writer_txn))
@@ -164,6 +168,7 @@ pub fn dependencies(db: &DatabaseView) -> Vec<(DependencyEdge, bool)> {
 #[must_use]
 pub fn explain_reads(db: &DatabaseView, index: usize) -> Vec<String> {
     let Some(step) = db.steps.get(index) else { return Vec::new() };
+    // Time is measured in step indexes here.
     let completed_at = step.completed_at.unwrap_or(index as u32).max(index as u32);
     let is_resolved = |version: &RowVersionView| {
         version.resolved_at.is_some_and(|resolved_at| resolved_at <= completed_at)
@@ -246,8 +251,9 @@ pub fn witnesses(db: &DatabaseView, edge: &DependencyEdge) -> Option<[Witness; 2
         DependencyKind::Order => return None,
     };
     let witness_pair = endpoints(edge.from, first_writes).rev().find_map(|first| {
-        let follows = |version_index: Option<usize>| {
-            if second_writes { first.1 < version_index } else { first.1 <= version_index }
+        let (_, first_version) = first;
+        let follows = |version: Option<usize>| {
+            if second_writes { first_version < version } else { first_version <= version }
         };
         Some([
             first,

@@ -135,6 +135,8 @@ pub fn cell(
 #[must_use]
 pub fn published(level: IsolationLevel, column: usize) -> Option<&'static str> {
     use IsolationLevel as L;
+    // One symbol per entry of `ANOMALIES`. Levels without a product prefix are PostgreSQL's, except
+    // `Optimistic` (FoundationDB) and the textbook `Locking` levels.
     let symbols = match level {
         L::MySqlReadUncommitted | L::SqlServerReadUncommitted => "✓ — — — — — — — — —",
         L::ReadCommitted
@@ -203,6 +205,7 @@ fn has_otv(db: &DatabaseView) -> bool {
     })
 }
 
+/// Whether a run of one of the `CASES` for `anomaly` exhibits it.
 #[must_use]
 pub fn has_anomaly(db: &DatabaseView, anomaly: &str) -> bool {
     let found = |names: &[&str]| db.findings.iter().any(|it| names.contains(&it.name));

@@ -1,5 +1,9 @@
 //! A database's history, rebuilt from trace events. Transactions, steps and versions refer to each
 //! other by index.
+//!
+//! A *step* is one statement of a scripted session. Transactions of the generated *workload* have
+//! no steps; only their effects are recorded. Each row is a name with an integer value. An *epoch*
+//! begins whenever the database is opened, and the engine's IDs are unique only within an epoch.
 
 use super::message::{DatabaseEvent, SavepointRollback, StepOutcome, StepResult, WrittenVersion};
 use alloc::collections::BTreeMap;
@@ -39,6 +43,7 @@ pub struct StepRecord {
     pub at: Time,
     /// Index of the latest step when this one completed; `None` while blocked.
     pub completed_at: Option<u32>,
+    /// The sessions that the step has waited for.
     pub blocked_by: Vec<Arc<str>>,
     /// Sequence number of the event that reported the outcome.
     pub seq: u32,
@@ -52,7 +57,7 @@ pub struct VersionRecord {
     ids: Vec<(u32, VersionId)>,
     /// `None` for a deletion.
     pub value: Option<i64>,
-    /// Transaction index; `None` for an initial version.
+    /// Transaction index; `None` for an initial version or one written by the workload.
     pub writer: Option<u32>,
     /// Index of the latest step when the version was written.
     pub written_at: u32,
@@ -74,12 +79,13 @@ pub struct History {
     tombstones: Vec<(u32, usize)>,
     /// Number of times the database has been opened: at boot, restart or failover.
     pub epoch_count: u32,
-    /// Each opening of the database starts an epoch, in which transaction and version IDs restart.
+    /// The epoch in which events are being recorded.
     epoch: u32,
-    /// Sum of all committed rows.
+    /// Sum of the latest committed values of all rows.
     pub total: i64,
     /// The value of `total` if no update had been lost.
     pub expected_total: i64,
+    /// Whether the workload changes the total, as opposed to moving amounts between rows.
     has_increments: bool,
 }
 
@@ -89,6 +95,7 @@ impl History {
         match event {
             DatabaseEvent::Opened(rows) => self.on_open(rows),
             DatabaseEvent::StepExecuted(outcome) => self.record_step(at, seq, outcome),
+            // A new leader found a commit in its log that may never have been acknowledged.
             DatabaseEvent::CommitRecovered(_, commit) => match &commit.session_step {
                 Some((outcome, _)) => self.record_step(at, seq, outcome),
                 None => {
@@ -285,6 +292,7 @@ impl History {
         self.steps.len().saturating_sub(1) as u32
     }
 
+    /// Returns true if the step ended its transaction.
     fn record_step(&mut self, at: Time, seq: u32, outcome: &Rc<StepOutcome>) -> bool {
         // A resumed step updates its existing record.
         let in_epoch = |txn_index: u32| self.transactions[txn_index as usize].id.0 == self.epoch;

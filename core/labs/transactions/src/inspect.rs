@@ -1,4 +1,6 @@
 //! View models of a database's transactions and row versions. Positions in time are step indexes.
+//!
+//! A *step* is one statement of a scripted session. Workload clients generate their own statements.
 
 use super::Process;
 use super::database::Database;

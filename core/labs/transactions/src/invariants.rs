@@ -1,5 +1,8 @@
 //! Isolation and durability invariants, checked against the observed history regardless of the
 //! configured level.
+//!
+//! Transactions come from scripted sessions, whose statements the scenario lists step by step, or
+//! from workload clients, whose generated transactions an online checker examines.
 
 use super::history::TransactionStatus;
 use super::keywords::{INVARIANTS, RECOVERED, STRICT_SERIALIZABLE};
@@ -20,12 +23,19 @@ pub struct DatabaseInvariant(usize);
 type Observed<'p> = CheckInput<'p, NoMonitor, DatabaseMetrics>;
 
 impl DatabaseInvariant {
-    fn is_recovery(self) -> bool {
-        INVARIANTS[self.0].0 == RECOVERED
+    fn scenario_keyword(self) -> &'static str {
+        let (keyword, _help) = INVARIANTS[self.0];
+        keyword
     }
 
+    /// Whether this is the durability invariant; all others are isolation levels.
+    fn is_recovery(self) -> bool {
+        self.scenario_keyword() == RECOVERED
+    }
+
+    /// The sequence number of the trace event that revealed a violation.
     fn violated_at(self, observed: Observed<'_>) -> Option<u32> {
-        let (keyword, _) = INVARIANTS[self.0];
+        let keyword = self.scenario_keyword();
         observed.metrics.violations.iter().find(|(level, _)| *level == keyword).map(|(_, seq)| *seq)
     }
 }
@@ -45,6 +55,7 @@ impl Invariant<Process> for DatabaseInvariant {
 
     fn vacuous_reason(self, observed: Observed<'_>) -> Option<&'static str> {
         if self.is_recovery() {
+            // The first boot starts one epoch, and every restart or failover starts another.
             let reason = match observed.metrics.is_down {
                 true => Some("the database has not recovered from its crash"),
                 false => (observed.metrics.history.epoch_count < 2)
@@ -53,7 +64,7 @@ impl Invariant<Process> for DatabaseInvariant {
             return reason.filter(|_| self.holds(observed));
         }
         if observed.metrics.workload.committed > 0 {
-            if INVARIANTS[self.0].0 == STRICT_SERIALIZABLE && self.holds(observed) {
+            if self.scenario_keyword() == STRICT_SERIALIZABLE && self.holds(observed) {
                 return Some(
                     "real-time order is checked only for scripted sessions, not for workload \
                      clients",
@@ -69,7 +80,7 @@ impl Invariant<Process> for DatabaseInvariant {
         let Some(first_end) = committed.clone().filter_map(|it| it.end_step).min() else {
             return Some("no transaction was committed");
         };
-        let all_concurrent = INVARIANTS[self.0].0 == STRICT_SERIALIZABLE
+        let all_concurrent = self.scenario_keyword() == STRICT_SERIALIZABLE
             && committed.clone().all(|it| it.start_step <= first_end);
         (all_concurrent && self.holds(observed))
             .then_some("no transaction began after another had committed")
@@ -91,7 +102,7 @@ impl Invariant<Process> for DatabaseInvariant {
                 descriptions.push(finding);
             }
         }
-        if INVARIANTS[self.0].0 == STRICT_SERIALIZABLE {
+        if self.scenario_keyword() == STRICT_SERIALIZABLE {
             descriptions.extend(
                 clusters
                     .iter()

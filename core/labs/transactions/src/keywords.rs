@@ -65,7 +65,7 @@ pub const METRICS: &[KeywordDoc] = &[
 /// Generic client metrics that workloads also report.
 pub const CLIENT_METRICS: &[&str] = &["throughput", "latency", "p50", "p99", "failed", "retries"];
 
-/// The durability invariant. All others are isolation levels.
+/// The durability invariant. All other entries of `INVARIANTS` are isolation levels.
 pub const RECOVERED: &str = "recovered";
 
 pub const STRICT_SERIALIZABLE: &str = "strict-serializable";

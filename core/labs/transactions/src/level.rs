@@ -31,7 +31,7 @@ pub enum DatabaseProduct {
     Memgraph,
 }
 
-/// The keywords accepted after `like`.
+/// The product names that a scenario can give in its `like` option, as in `like mysql`.
 pub const PRODUCTS: &[(DatabaseProduct, KeywordDoc)] = &[
     (DatabaseProduct::Postgres, ("postgres", "PostgreSQL (the default)")),
     (DatabaseProduct::Locking, ("locking", "textbook two-phase locking")),

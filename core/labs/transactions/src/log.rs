@@ -19,7 +19,7 @@ pub type RowWrites = Vec<(Arc<str>, Option<i64>)>;
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct CommitRecord {
     pub rows: RowWrites,
-    /// For a scripted session, the outcome and sequence number of its commit step.
+    /// If the scenario lists the session's steps, its commit step's outcome and sequence number.
     pub session_step: Option<(Rc<StepOutcome>, u32)>,
 }
 

@@ -38,11 +38,13 @@ pub enum Config {
     Database(Rc<DatabaseConfig>),
     Clients(Rc<clients::Config>),
     Replica(Rc<replica::Config>),
+    /// Holds the replicas that the sessions connect to.
     SessionClients(Rc<[NodeId]>),
 }
 
 #[derive(Clone, Debug)]
 pub struct DatabaseConfig {
+    /// The real database whose behavior is modeled.
     pub product: DatabaseProduct,
     /// The default isolation level.
     pub level: IsolationLevel,
@@ -88,6 +90,8 @@ fn with_group_commit(ctx: &mut Context<'_, Process>, run: impl FnOnce(&mut Conte
     let mut inner = Context::new(ctx.id, ctx.now, &mut *ctx.rng, &mut effects);
     inner.wall = ctx.wall;
     run(&mut inner);
+    // A fence defers later effects until pending writes are durable, so those effects must follow
+    // the combined write.
     let (mut rows, mut after_fence): (Option<Vec<_>>, Option<Vec<_>>) = (None, None);
     for effect in effects {
         match (effect, &mut after_fence) {

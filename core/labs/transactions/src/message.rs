@@ -1,4 +1,9 @@
 //! Messages, timers and trace events of the transactions lab.
+//!
+//! The database has two kinds of client. *Sessions* execute *steps*, the statements scripted in a
+//! scenario. *Workload* clients generate transactions and retry them; each try is an *attempt*.
+//!
+//! `tagged!` implements `Hash` with fixed variant tags, which keeps a run's trace hash stable.
 
 use super::log::{CommitRecord, TableApp};
 use super::step::{SessionCommand, SessionStep};
@@ -157,6 +162,7 @@ impl Message {
     }
 }
 
+/// A command injected by the scenario, as opposed to a network message.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Request {
     Execute(SessionCommand),
@@ -191,17 +197,18 @@ pub enum DatabaseEvent {
     CommitRecovered(Index, Rc<CommitRecord>),
 }
 
-tagged!(DatabaseEvent { 0 Opened(payload), 1 StepExecuted(payload), 2 WorkloadCommitted(payload), 3 AttemptEnded(payload), 4 RolledBack(payload), 5 Raft(payload), 6 CommitRecovered(a, b) });
+tagged!(DatabaseEvent { 0 Opened(payload), 1 StepExecuted(payload), 2 WorkloadCommitted(payload), 3 AttemptEnded(payload), 4 RolledBack(payload), 5 Raft(payload), 6 CommitRecovered(index, record) });
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct SavepointRollback {
     pub session: Arc<str>,
-    /// The versions undone.
+    /// The row name and ID of each version undone.
     pub versions: Vec<(Arc<str>, VersionId)>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct WorkloadCommit {
+    /// The name and new value of each written row; `None` for a deletion.
     pub rows: Vec<(Arc<str>, Option<i64>)>,
     /// The intended change to the sum of all rows.
     pub expected_delta: i64,
@@ -209,7 +216,7 @@ pub struct WorkloadCommit {
     pub access_log: AccessLog,
 }
 
-/// Input to the online checker.
+/// Input to the isolation checker that runs alongside the workload.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct AccessLog {
     pub accesses: Vec<Access>,

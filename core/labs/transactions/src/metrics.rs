@@ -1,4 +1,8 @@
 //! A database's metrics, history and isolation verdict.
+//!
+//! A node *opens* the database at boot, restart or failover, which starts a new history *epoch*.
+//! Transactions come from scripted sessions, recorded in `history`, and from workload clients,
+//! counted in `workload`. A `seq` is the sequence number of a trace event.
 
 use super::DatabaseEvent;
 use super::history::{History, TransactionStatus};
@@ -45,7 +49,8 @@ impl DatabaseMetrics {
 
     /// Records total data loss. Replicas without logs elect no leader, so no event would reveal it.
     pub(super) fn on_all_disks_wiped(&mut self) {
-        self.history.detect_lost_rows(&[]);
+        let surviving_rows = [];
+        self.history.detect_lost_rows(&surviving_rows);
         self.record_data_loss(self.last_seq.unwrap_or(0));
     }
 
@@ -147,6 +152,7 @@ impl MetricsCollector for DatabaseMetrics {
             _ => {}
         }
         self.workload.record(at, event, common);
+        // Count a workload commit that a new leader found in its log and nobody has reported.
         if let DatabaseEvent::CommitRecovered(_, commit) = event
             && commit.session_step.is_none()
             && self.history.epoch_count > 0
@@ -154,7 +160,8 @@ impl MetricsCollector for DatabaseMetrics {
             self.workload.committed += 1;
         }
         let found_new_anomaly = self.checker.record(event);
-        if !self.history.record(at, seq, event) && !found_new_anomaly {
+        let may_have_ended_txn = self.history.record(at, seq, event);
+        if !may_have_ended_txn && !found_new_anomaly {
             return;
         }
         self.record_data_loss(seq);
@@ -177,6 +184,8 @@ impl MetricsCollector for DatabaseMetrics {
             let per_cluster = clusters.clone().map(|metrics| metrics.verdict.findings.len() as u64);
             return Some(Number::count(per_cluster.sum()));
         }
+        // `total` is the sum of all rows. `drift` is its distance from the sum that the committed
+        // transactions intended, and reveals lost updates.
         if keyword == "drift" && clusters.clone().any(|metrics| metrics.workload.is_active()) {
             let drift =
                 |metrics: &Self| metrics.history.total.abs_diff(metrics.history.expected_total);
@@ -221,6 +230,8 @@ impl MetricsCollector for DatabaseMetrics {
         }
     }
 
+    /// The sequence number of the trace event that explains a metric's value.
+
     fn evidence(&self, keyword: &str, _: &CommonMetrics) -> Option<u32> {
         match keyword {
             "anomalies" => self.violations.first().map(|(_, seq)| *seq),
@@ -229,6 +240,8 @@ impl MetricsCollector for DatabaseMetrics {
             _ => None,
         }
     }
+
+    /// A metric of the row or session called `name`.
 
     fn object_metric(&self, keyword: &str, name: &str) -> Option<Number> {
         match keyword {

@@ -1,8 +1,9 @@
 //! Sliding-window isolation checking of workload transactions.
 //!
-//! The transaction that closes a dependency cycle must precede one that has already committed: it
-//! read a version that the other replaced, or wrote an earlier one. Only such transactions trigger
-//! a check, which covers the last `WINDOW_SIZE` transactions. Checking stops after `MAX_CHECKS`.
+//! The transaction that closes a dependency cycle must serialize before one that has already
+//! committed: it read a version that the other replaced, or wrote an earlier version. Only such
+//! transactions trigger a check, which covers the last `WINDOW_SIZE` transactions. Checking stops
+//! after `MAX_CHECKS`.
 //!
 //! Cycles that exceed the window, and predicate anti-dependencies, are missed.
 
@@ -81,7 +82,7 @@ impl OnlineChecker {
     pub(super) fn record(&mut self, event: &DatabaseEvent) -> bool {
         match event {
             DatabaseEvent::Opened(rows) => {
-                // Open transactions are lost and version IDs restart.
+                // The database (re)started: open transactions are lost and version IDs restart.
                 self.row_names = rows.iter().map(|row| row.row.clone()).collect();
                 self.newest = (0..).zip(rows.iter()).map(|(key, it)| (key, it.version)).collect();
                 (self.dirty_reads, self.open_txns) = (BTreeSet::new(), BTreeMap::new());
@@ -189,6 +190,7 @@ impl OnlineChecker {
                 known_versions.insert(version_id);
             }
         }
+        // Each statement counts as a read of exactly the keys that it saw, whatever their values.
         let matches = |_: Symbol, _: Symbol| true;
         for (txn_index, txn) in (0..).zip(&self.window) {
             for statement in txn.reads() {
@@ -217,6 +219,8 @@ impl OnlineChecker {
                 });
             }
         }
+        // Dependencies come from `versions` and `predicate_reads`. The client and the times are
+        // placeholders: `OPEN` means "never returned", which implies no real-time order.
         let transactions = (1..).zip(&self.window).map(|(index, txn)| Transaction {
             client: ABSENT,
             call_time: index,

@@ -63,7 +63,7 @@ impl InterleavingOutcome {
 
 #[derive(Clone, Debug, Default)]
 pub struct OutcomeTally {
-    /// Outcome, count and the first interleaving that produced it; most frequent first.
+    /// Outcome, count and the number of the first interleaving with it; most frequent first.
     pub entries: Vec<(InterleavingOutcome, u64, u64)>,
 }
 

@@ -1,4 +1,5 @@
-//! Read-cost attribution. This lab has no key-value reads, so no message counts toward their cost.
+//! Classifies messages for the runtime's measurement of what a key-value read costs. This lab has
+//! no such reads, so no message counts.
 
 use super::{DatabaseEvent, Message, Process};
 use shardlab_runtime::lab::{MessageRole, ReadAttribution};

@@ -8,6 +8,10 @@
 //! doubt no longer than an election takes.
 //!
 //! **Invariant:** no response, not even to a read, depends on an uncommitted log entry.
+//!
+//! There are two kinds of client input: a `WorkloadRequest` comes from a generated workload, and a
+//! `StepRequest` is one statement (a "step") of a session scripted in the scenario. The latter is
+//! unrelated to `Replica::step`, which handles any input.
 
 use super::database::Database;
 use super::log::{CommitRecord, ReplicatedTable, TableApp};
@@ -196,6 +200,7 @@ impl Replica {
             );
             let command = SessionCommand { session: session.clone(), step: step.clone() };
             self.with_database(ctx, |database, ctx| {
+                // The first step opens the session.
                 if *seq == 1 {
                     database.connect(session);
                 }
@@ -227,6 +232,7 @@ impl Replica {
                     let Ok(EntryId { index, .. }) = proposed else { return };
                     (leader_state.last_proposed, must_defer) = (index, true);
                 }
+                // A fence holds back later effects until all earlier writes have committed.
                 Effect::Fence => must_defer = leader_state.last_proposed > self.log.applied(),
                 effect => {
                     let ack = leader_state.step_ack(&effect);
@@ -247,6 +253,7 @@ impl Replica {
     /// Applies committed entries, emits deferred effects, and opens or closes the database on a
     /// leader change.
     fn apply_committed(&mut self, ctx: Ctx<'_, '_>) {
+        // Load a pending snapshot, if any, before applying entries.
         self.log.restore();
         while let Some((entry_id, commit)) = self.log.apply() {
             let is_leader = self.raft().role() == Role::Leader;

@@ -23,7 +23,8 @@ type RequestId = (u32, u32);
 pub(super) struct ClientConnection {
     last_request: RequestId,
     pub(super) txn: Option<TransactionId>,
-    /// The first transaction since the last commit. Retries inherit its age.
+    /// The first transaction since the last commit. Retries inherit its age, which is their
+    /// priority under wound-wait and wait-die.
     first_attempt: Option<TransactionId>,
 }
 
@@ -34,7 +35,9 @@ impl Database {
         let previous = self.clients.get(&client_key).map(|connection| connection.last_request);
         let is_stale =
             |(last_attempt, _): RequestId| (attempt.wrapping_sub(last_attempt) as i32) < 0;
-        if previous.is_some_and(|last| is_stale(last) || last.0 == *attempt && last.1 >= *step) {
+        let is_duplicate =
+            |(last_attempt, last_step): RequestId| last_attempt == *attempt && last_step >= *step;
+        if previous.is_some_and(|last| is_stale(last) || is_duplicate(last)) {
             // A duplicate, or part of an abandoned attempt.
             return;
         }
@@ -80,7 +83,7 @@ impl Database {
                 ctx,
             );
         };
-        connection.last_request.1 = *step;
+        connection.last_request = (*attempt, *step);
         let Some(id) = connection.txn else {
             return self.send_reply(
                 client_key,
@@ -111,7 +114,7 @@ impl Database {
         let result = match (op, statement) {
             (WorkloadOp::Commit { .. }, _) => self.engine.commit(id),
             (_, Some(statement)) => self.engine.execute(id, statement),
-            // The row limit is reached.
+            // `intern_key` failed because the database has reached its limit of distinct rows.
             (_, None) => StatementStatus::Failed(TxnError::InvalidState),
         };
         match (op, result) {
@@ -139,6 +142,7 @@ impl Database {
         let reply = match result {
             StatementStatus::Blocked(_) => return,
             StatementStatus::Done(StatementOutput::Rows(rows)) => {
+                // The minimum answers `Min`, and is the only value of a point read.
                 WorkloadReply::Value(rows.iter().map(|(_, value)| *value).min())
             }
             StatementStatus::Done(StatementOutput::RowsAffected(_)) => WorkloadReply::Done,
@@ -152,17 +156,8 @@ impl Database {
             self.engine.abort(id);
             self.record_end(id, false);
         }
-        self.send_response(
-            client_key.0,
-            WorkloadResponse {
-                client: client_key.1,
-                attempt: request_id.0,
-                step: request_id.1,
-                reply,
-                conflict,
-            },
-            ctx,
-        );
+        let ((node, client), (attempt, step)) = (client_key, request_id);
+        self.send_response(node, WorkloadResponse { client, attempt, step, reply, conflict }, ctx);
     }
 
     /// Logs the end of a transaction. The checker receives it with the next commit.
@@ -174,7 +169,8 @@ impl Database {
         }
     }
 
-    /// Persists a committed transaction, then acknowledges it.
+    /// Persists a committed transaction, then acknowledges it. `expected_delta` is its intended
+    /// change to the sum of all rows.
     fn commit(
         &mut self,
         client_key: ClientKey,
@@ -198,6 +194,7 @@ impl Database {
             access_log,
         }));
         if self.early_ack {
+            // Planted bug: acknowledge before the commit is durable.
             ctx.trace(event);
             self.send_reply(
                 client_key,
@@ -229,17 +226,8 @@ impl Database {
         ctx: Ctx<'_, '_>,
     ) {
         let conflict = ConflictDetail::default();
-        self.send_response(
-            client_key.0,
-            WorkloadResponse {
-                client: client_key.1,
-                attempt: request_id.0,
-                step: request_id.1,
-                reply,
-                conflict,
-            },
-            ctx,
-        );
+        let ((node, client), (attempt, step)) = (client_key, request_id);
+        self.send_response(node, WorkloadResponse { client, attempt, step, reply, conflict }, ctx);
     }
 
     /// Waits for pending writes, so that no response depends on non-durable state.

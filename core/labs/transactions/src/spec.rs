@@ -1,5 +1,5 @@
-//! Database options: `like mysql repeatable-read, x = 10, y = 20`, or `100 rows = 10, 32 clients
-//! transfer`.
+//! Parses the options of a scenario's `database` statement, such as
+//! `like mysql repeatable-read, x = 10, y = 20` or `100 rows = 10, 32 clients transfer`.
 
 use super::level::{self, DatabaseProduct, PRODUCTS};
 use super::workload::{MAX_CLIENTS, TxnWorkload};
@@ -24,10 +24,11 @@ const ELECTION_TIMEOUT_MICROS: core::ops::RangeInclusive<i64> = 10_000..=60_000_
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Spec {
+    /// The real database whose isolation behavior is modeled.
     pub product: DatabaseProduct,
     /// The default isolation level.
     pub level: IsolationLevel,
-    /// Initial rows.
+    /// The name and value of each initial row.
     pub rows: Vec<(Arc<str>, i64)>,
     pub workload: Option<TxnWorkload>,
     pub replicas: u32,
@@ -139,6 +140,7 @@ impl Spec {
 
     fn parse_election_timeout(&mut self, reader: &mut Reader<'_, '_>) -> ParseResult<()> {
         let text = reader.word("an election timeout range such as `300ms..600ms`")?;
+        // A time quantity is in millionths of a second, that is, microseconds.
         let to_duration = |amount: Quantity| {
             let is_valid =
                 amount.unit == Unit::Time && ELECTION_TIMEOUT_MICROS.contains(&amount.millionths);

@@ -1,4 +1,4 @@
-//! Session steps and their scenario syntax.
+//! Steps of a database session (`t1` below) and their scenario syntax. A row is a named integer.
 //!
 //! ```text
 //! t1: begin serializable read only deferrable

@@ -117,7 +117,7 @@ pub fn check_history(history: &History) -> IsolationVerdict {
             display_id: index,
         });
     let transactions: Vec<isolation::Transaction> = transactions.collect();
-    // Maps each symbol back to the row name or the value that it stands for.
+    // Maps each symbol back to `(row name, value)`. Only the part that it stands for is set.
     let mut decoded: BTreeMap<Symbol, (Arc<str>, i64)> = BTreeMap::new();
     let mut versions = Vec::new();
     for (version_id, version) in (0..).zip(&history.versions) {
@@ -143,6 +143,7 @@ pub fn check_history(history: &History) -> IsolationVerdict {
         let resolve_version = |(row, version_id): &(Arc<str>, u64)| {
             Some((symbols.intern(row), history.version_index(txn_index, *version_id)? as u64))
         };
+        // The statement also observed deletions for which the engine no longer has a version.
         let tombstones = history
             .implicit_tombstones(txn_index)
             .map(|index| (&history.versions[index].row, index as u64));
@@ -178,6 +179,7 @@ pub fn check_history(history: &History) -> IsolationVerdict {
     let violated_levels = weakest.into_iter().chain(stronger).collect();
     let has_writes =
         |index: u32| history.versions.iter().any(|version| version.writer == Some(index));
+    // These suffixes mark cycles that need a session-order or real-time edge.
     let is_realtime =
         |it: &Anomaly| it.name.ends_with("-process") || it.name.ends_with("-realtime");
     let (realtime_cycle, anomalies): (Vec<_>, Vec<_>) =

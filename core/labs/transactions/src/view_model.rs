@@ -1,7 +1,9 @@
-//! Owned, serializable data for the lab's UI.
+//! Owned, serializable data for the UI of the transaction isolation lab.
 //!
 //! Row and session names are `Arc<str>` throughout the lab so that view models can share them and
 //! still be `Send`.
+//!
+//! The `Session` parameter is the running simulation, not a database session.
 
 use crate::Process;
 use crate::inspect::{self, DatabaseView};

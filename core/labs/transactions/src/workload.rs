@@ -67,6 +67,7 @@ pub struct TxnWorkload {
     pub txn_kind: TxnKind,
     /// A second transaction kind and its share, in millionths.
     pub secondary: Option<(TxnKind, u32)>,
+    /// Whether reads lock their rows, as with `SELECT ... FOR UPDATE`.
     pub for_update: bool,
     pub key_distribution: KeyDistribution,
     /// The exponent given in the scenario, in thousandths.
@@ -127,6 +128,7 @@ impl TxnWorkload {
     /// Parses `zipf 0.99` or `backoff 1ms..50ms`. Returns false if neither follows.
     pub fn parse_option(&mut self, reader: &mut Reader<'_, '_>) -> ParseResult<bool> {
         if reader.accept("zipf") {
+            // `amount` returns millionths; the exponent is kept in thousandths.
             let exponent = reader.amount("a Zipf exponent such as `0.99`", Unit::Unitless)? / 1_000;
             if exponent > MAX_ZIPF_THOUSANDTHS {
                 return reader.expected("a Zipf exponent of at most 5");

@@ -16,11 +16,13 @@ pub struct WorkloadMetrics {
     pub timed_out: u64,
     /// Commits whose outcome the client never learned. Not counted as aborts.
     unknown: u64,
-    /// Reads tracked by SSI before the database last opened.
+    /// Reads tracked by serializable snapshot isolation before the database last opened. Reopening,
+    /// as after a crash, resets the database's own counter.
     tracked_reads_before_open: u64,
     tracked_reads_since_open: u64,
     retries: u64,
     statements: u64,
+    /// Statements of attempts that aborted or timed out.
     wasted_statements: u64,
     /// Time from the first attempt to the commit acknowledgement.
     latency: Histogram,
@@ -107,6 +109,7 @@ pub fn metric<'m>(
             )
         }
         "latency" => max_latency(&|metrics| metrics.latency.mean())?,
+        // Quantiles are given in thousandths.
         "p50" => max_latency(&|metrics| metrics.latency.quantile(500))?,
         "p99" => max_latency(&|metrics| metrics.latency.quantile(990))?,
         "retries" => Number::count(sum(|metrics| metrics.retries)),

@@ -23,6 +23,7 @@ pub struct Host {
 pub struct Replica {
     pub shard: u32,
     pub host: Option<usize>,
+    /// The load that the replica puts on its host.
     pub cost: u32,
     pub excluded_hosts: Vec<usize>,
 }
@@ -32,7 +33,9 @@ struct Plan<'p> {
     replicas: &'p [Replica],
     /// The replicas of each shard.
     shards: BTreeMap<u32, Vec<usize>>,
+    /// The planned host of each replica.
     assignments: Vec<Option<usize>>,
+    /// The total replica cost on each host.
     loads: Vec<u64>,
 }
 
@@ -131,6 +134,7 @@ pub fn balance(replicas: &[Replica], hosts: &[Host]) -> Vec<Option<usize>> {
     }
     let mut order: Vec<usize> = (0..replicas.len()).collect();
     order.sort_by_key(|index| (u32::MAX - replicas[*index].cost, *index));
+    // Two phases, each run until nothing moves: satisfy the constraints, then also balance load.
     let mut balance_load = false;
     loop {
         let mut has_moved = false;
@@ -151,6 +155,10 @@ pub fn balance(replicas: &[Replica], hosts: &[Host]) -> Vec<Option<usize>> {
 mod tests {
     use super::*;
     use shardlab_base::Rng;
+
+    /// If `unconstrained`, 7 single-replica shards on 3 equal hosts. Otherwise, 8 shards of 3
+    /// consecutive replicas on 6 hosts, with random capacities, zones and exclusions. A replica may
+    /// start unassigned or on a host that does not exist.
 
     fn random_case(rng: &mut Rng, unconstrained: bool) -> (Vec<Replica>, Vec<Host>) {
         let host = |_| match unconstrained {

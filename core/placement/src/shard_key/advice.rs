@@ -63,7 +63,7 @@ impl Flaw {
         }
     }
 
-    /// Query fan-out and skew rank equally.
+    /// Zero is acceptable. A key that no query filters on is as bad as a skewed one.
     fn severity(self) -> u8 {
         match self {
             Self::None | Self::HotValues => 0,
@@ -153,6 +153,7 @@ pub fn advise(
         };
         let peak_share_bucket =
             |candidate: &Candidate| (candidate.peak_query_share / TIE_TOLERANCE + 0.5) as u32;
+        // A compound key is ineligible if no query specifies all its columns.
         let is_ineligible =
             |candidate: &Candidate| !is_eligible(&candidate.key, &requirements.queries);
         (is_ineligible(left), severity(left))
@@ -245,10 +246,11 @@ fn reasons(
             percent(runner_up.peak_query_share)
         ));
     }
+    let (top_value, top_value_share) = &best.top_value;
     let values = match best.is_unique {
         true => String::from("All values are unique."),
         false => {
-            let (value, share) = (&best.top_value.0, percent(best.top_value.1));
+            let (value, share) = (top_value, percent(*top_value_share));
             format!("The most frequent value, “{value}”, has {share} of the rows.")
         }
     };
@@ -261,8 +263,8 @@ fn reasons(
             (requirements.nodes, requirements.target_nodes, percent(best.moved_share));
         // A hot value moves as a whole and can dominate the moved share.
         let top_value_clause =
-            match best.top_value_moves && best.top_value.1 > best.moved_share / 2.0 {
-                true => format!(", including the rows of “{}”", best.top_value.0),
+            match best.top_value_moves && *top_value_share > best.moved_share / 2.0 {
+                true => format!(", including the rows of “{top_value}”"),
                 false => String::new(),
             };
         reasons.push(format!(
@@ -381,10 +383,11 @@ fn caveats(
     if let Some(headroom) =
         best.headroom.filter(|headroom| *headroom > 1.0 && *headroom < MAX_REPORTED_HEADROOM)
     {
+        let (top_value, _) = &best.top_value;
         caveats.push(format!(
             "If “{}” grew to {headroom:.1} times its current size, its node would hold \
              {MAX_IMBALANCE} times the mean load; give it a dedicated node at that point.",
-            best.top_value.0,
+            top_value,
         ));
     }
     caveats

@@ -16,6 +16,7 @@ pub struct HotValue {
     pub value: String,
     /// Fraction of all rows.
     pub share: f64,
+    /// Number of nodes dedicated to the value.
     pub nodes: u32,
 }
 
@@ -27,8 +28,11 @@ pub struct HotValueIsolation {
     pub imbalance: f64,
 }
 
-/// Isolates the largest values if one exceeds the mean node load or the key is skewed. Returns
-/// `None` if that does not help. `rows` holds sorted (hash, row index) pairs.
+/// Gives the most frequent shard key values dedicated nodes if one exceeds the mean node load or
+/// `imbalance` (max/mean load) is too high. Returns `None` if that does not help.
+///
+/// `rows` holds sorted (value hash, row index) pairs, and `format_value` takes a row index. The
+/// remaining values are placed by jump consistent hashing.
 pub(super) fn isolate_hot_values(
     rows: &[(u64, u32)],
     nodes: u32,
@@ -36,15 +40,18 @@ pub(super) fn isolate_hot_values(
     format_value: impl Fn(u32) -> String,
 ) -> Option<HotValueIsolation> {
     let mean = rows.len() as f64 / f64::from(nodes);
-    let groups = || rows.chunk_by(|row, next| row.0 == next.0);
+    // A group consists of the rows with one value. It is hot if it fills at least half a node.
+    let groups = || rows.chunk_by(|(hash, _), (next_hash, _)| hash == next_hash);
+    let value_hash = |group: &[(u64, u32)]| group[0].0;
     let mut hot_values: Vec<&[(u64, u32)]> =
         groups().filter(|group| 2.0 * group.len() as f64 >= mean).collect();
-    hot_values.sort_by_key(|group| (usize::MAX - group.len(), group[0].0));
+    hot_values.sort_by_key(|group| (core::cmp::Reverse(group.len()), value_hash(group)));
     if hot_values.first().is_none_or(|top| imbalance <= MAX_IMBALANCE && (top.len() as f64) < mean)
     {
         return None;
     }
     hot_values.truncate(MAX_HOT_VALUES);
+    // `best` holds the number of values to isolate and the resulting imbalance.
     let (mut best, mut dedicated_nodes, mut max_dedicated_load) = (None, 0, 0.0_f64);
     for (index, group) in hot_values.iter().enumerate() {
         let nodes_needed = ((group.len() as f64 / mean + 0.5) as u32).max(1);
@@ -57,9 +64,9 @@ pub(super) fn isolate_hot_values(
         max_dedicated_load = max_dedicated_load.max(group.len() as f64 / f64::from(nodes_needed));
         let mut loads = vec![0_u32; shared_nodes as usize];
         for other in
-            groups().filter(|other| !hot_values[..=index].iter().any(|it| it[0].0 == other[0].0))
+            groups().filter(|other| !hot_values[..=index].iter().any(|it| value_hash(it) == value_hash(other)))
         {
-            loads[jump(other[0].0, shared_nodes) as usize] += other.len() as u32;
+            loads[jump(value_hash(other), shared_nodes) as usize] += other.len() as u32;
         }
         let max_shared_load = f64::from(loads.iter().copied().max().unwrap_or_default());
         let new_imbalance = max_dedicated_load.max(max_shared_load) / mean;

@@ -1,9 +1,9 @@
 //! Shard key advisor: samples a table, measures each candidate key against a query mix, and ranks
 //! them.
 //!
-//! Rows are placed by jump hash, the most even hashing strategy, using the same hash as `place
-//! jump` so that the lab reproduces the metrics. Columns with range queries are also tried with
-//! equal-sized ranges.
+//! Rows are placed by jump hash, the most even hashing strategy. The hash is that of the scenario
+//! statement `place jump`, so that the placement lab reproduces the metrics. Columns with range
+//! queries are also tried with equal-sized ranges.
 
 mod advice;
 pub mod example;
@@ -56,6 +56,7 @@ pub struct Candidate {
     pub top_value: (String, f64),
     /// Max/mean rows per node.
     pub imbalance: f64,
+    /// The effect of moving the most frequent values to dedicated nodes.
     pub isolation: Option<HotValueIsolation>,
     /// Factor by which the top value can grow before its node exceeds `MAX_IMBALANCE`; `None` if
     /// unlimited.
@@ -66,11 +67,14 @@ pub struct Candidate {
     pub moved_bytes: u64,
     /// Whether the most frequent value changes nodes when resizing.
     pub top_value_moves: bool,
+    /// Mean number of nodes that a query contacts.
     pub mean_fan_out: f64,
+    /// Share of queries that can be routed to one node.
     pub single_node_share: f64,
     /// Share of queries served by the fullest node, assuming values are queried in proportion to
     /// their rows. Combines locality and balance.
     pub peak_query_share: f64,
+    /// Whether values mostly increase, which makes the last range a write hotspot.
     pub is_monotonic: bool,
 }
 
@@ -152,6 +156,7 @@ pub fn measure(
     let mut loads = vec![0_u32; nodes as usize];
     let (mut distinct, mut moved_rows, mut moved_bytes) = (0, 0, 0);
     let mut top_rows: &[(u64, u32)] = &[];
+    // Returns the node of a group of rows with equal keys, and whether the group moves on resize.
     let locate = |group: &[(u64, u32)]| match key.by_range {
         true => {
             locate_in_ranges(group[0].0 as usize + group.len() / 2, rows.len(), nodes, target_nodes)

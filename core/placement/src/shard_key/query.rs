@@ -118,6 +118,7 @@ mod tests {
     #[test]
     fn parses_columns_and_shares() {
         let found = parse_queries("tenant 60%, Tenant + order id 20%\ncreated range 20%", &names());
+        // Equality columns, range columns and share of each query.
         let expected = [(vec![1], vec![], 0.6), (vec![1, 0], vec![], 0.2), (vec![], vec![2], 0.2)];
         assert_eq!(
             found,

@@ -10,6 +10,7 @@ use shardlab_base::Rng;
 use shardlab_base::text::csv::push_row;
 
 const ROWS: u64 = 20_000;
+// Numbers of distinct values, by kind of column.
 const TENANTS: u64 = 400;
 const HIGH_CARDINALITY: u64 = 6_000;
 const LOW_CARDINALITY: u64 = 6;
@@ -30,7 +31,7 @@ enum ColumnKind {
     HighCardinality,
 }
 
-/// A column's name and lowercased SQL type.
+/// A column's name and the lowercased rest of its SQL definition (empty for a CSV header).
 struct Column {
     name: String,
     sql_type: String,
@@ -215,7 +216,8 @@ mod tests {
              rows; status has 6 values; created_at is increasing; note has about 6000 values."
         );
         let mut sample = super::super::TableSample::new(&generated.csv);
-        sample.read(&generated.csv, true);
+        let is_last_chunk = true;
+        sample.read(&generated.csv, is_last_chunk);
         let queries = super::super::parse_queries("tenant_id", &sample.column_names)
             .expect("the column should exist");
         let requirements = super::super::ShardingRequirements {
@@ -236,7 +238,8 @@ mod tests {
         assert!(
             candidates[0].is_unique && candidates[3].is_monotonic && candidates[2].distinct == 6
         );
-        assert!(candidates[1].distinct.abs_diff(400) < 20 && candidates[1].top_value.1 < 0.02);
+        let (_, top_tenant_share) = candidates[1].top_value;
+        assert!(candidates[1].distinct.abs_diff(400) < 20 && top_tenant_share < 0.02);
         assert!(candidates[4].distinct > 5_000);
     }
 

@@ -1,19 +1,30 @@
 //! Tests of the shard key advisor.
+//!
+//! A query mix such as `tenant 70%, order 30%` gives the share of queries that filter on each
+//! column. Candidates are listed in column order, hashed columns first. *Imbalance* is max/mean
+//! rows per node. *Headroom* is the factor by which the most frequent value can grow before its
+//! node exceeds `MAX_IMBALANCE`.
 
 use super::*;
 use alloc::format;
 use alloc::string::String;
 
-/// One tenant owns `hot` percent of the rows; `region` has three values.
+fn sample_csv(text: &str) -> TableSample {
+    let mut sample = TableSample::new(text.as_bytes());
+    let is_last_chunk = true;
+    sample.read(text.as_bytes(), is_last_chunk);
+    sample
+}
+
+/// A table with the columns `order` (0), `tenant` (1) and `region` (2). One tenant owns `hot`
+/// percent of the rows and 997 others share the rest; `region` has three values.
 fn orders(rows: u64, hot: u64) -> TableSample {
     let mut text = String::from("order,tenant,region\n");
     for row in 0..rows {
         let tenant = if row % 100 < hot { 0 } else { 1 + row % 997 };
         text.push_str(&format!("{row},t{tenant},r{}\n", row % 3));
     }
-    let mut sample = TableSample::new(text.as_bytes());
-    sample.read(text.as_bytes(), true);
-    sample
+    sample_csv(&text)
 }
 
 fn requirements(sample: &TableSample, queries: &str) -> ShardingRequirements {
@@ -23,8 +34,9 @@ fn requirements(sample: &TableSample, queries: &str) -> ShardingRequirements {
 }
 
 fn measure_candidates(sample: &TableSample, requirements: &ShardingRequirements) -> Vec<Candidate> {
-    let results = candidates(sample.column_names.len(), &requirements.queries, false);
-    results.iter().filter_map(|columns| measure(sample, columns, requirements)).collect()
+    let every_column_pair = false;
+    let keys = candidates(sample.column_names.len(), &requirements.queries, every_column_pair);
+    keys.iter().filter_map(|key| measure(sample, key, requirements)).collect()
 }
 
 #[test]
@@ -38,8 +50,9 @@ fn metrics_match_rows() {
     assert_eq!((order.distinct, tenant.distinct, region.distinct), (50_000, 998, 3));
     assert!(order.is_monotonic && !tenant.is_monotonic && !region.is_monotonic);
     assert!(order.is_unique && !tenant.is_unique && !region.is_unique);
-    assert_eq!(tenant.top_value.0, "t0");
-    assert!((tenant.top_value.1 - 0.04).abs() < 1e-9, "{:?}", tenant.top_value);
+    let (top_value, top_share) = &tenant.top_value;
+    assert_eq!(top_value, "t0");
+    assert!((top_share - 0.04).abs() < 1e-9, "{top_share}");
     assert!((tenant.mean_fan_out - (0.7 + 0.3 * 8.0)).abs() < 1e-9);
     assert!((region.mean_fan_out - 8.0).abs() < 1e-9 && region.single_node_share == 0.0);
     // Growing from 8 to 9 nodes moves a ninth of the rows.
@@ -84,7 +97,8 @@ fn extra_pairs_do_not_change_advice() {
     let sample = orders(3_000, 33);
     for mix in ["tenant 70%, order 30%", "region", "tenant + region"] {
         let requirements = requirements(&sample, mix);
-        let keys = candidates(sample.column_names.len(), &requirements.queries, true);
+        let every_column_pair = true;
+        let keys = candidates(sample.column_names.len(), &requirements.queries, every_column_pair);
         assert_eq!(keys[3..], [[0, 1], [0, 2], [1, 2]].map(|pair| ShardKey::hashed(&pair)));
         let results: Vec<_> =
             keys.iter().filter_map(|key| measure(&sample, key, &requirements)).collect();
@@ -125,7 +139,8 @@ fn imbalance_matches_direct_count() {
         loads[jump(HashedKey::new(format!("t{value}").as_bytes()).position, 8) as usize] += 1;
     }
     let fullest = loads.iter().max().copied().unwrap_or_default();
-    assert!((tenant.imbalance - f64::from(fullest) / 375.0).abs() < 1e-9);
+    let mean_load = 3_000.0 / 8.0;
+    assert!((tenant.imbalance - f64::from(fullest) / mean_load).abs() < 1e-9);
 }
 
 #[test]
@@ -159,6 +174,7 @@ fn prefers_most_queried_balanced_key() {
     let (_, even) = chosen("tenant 50%, order 50%", &sample);
     assert!(even.caveats[0].contains("is as good"), "{:?}", even.caveats);
     let (_, region) = chosen("region", &orders(50_000, 4));
+    // Candidate 2 is the `region` column.
     assert!(
         !region.is_acceptable && region.ranking[0] != 2,
         "three distinct values are too few for eight nodes"
@@ -231,21 +247,19 @@ fn headroom_predicts_imbalance() {
     assert!(growth_factor > 1.0);
     // Growing by the headroom puts the node exactly at the limit.
     let mut text = String::from("order,tenant,region\n");
-    let extra_rows = ((growth_factor - 1.0) * 2_000.0) as u64;
+    let hot_tenant_rows = 2_000.0;
+    let extra_rows = ((growth_factor - 1.0) * hot_tenant_rows) as u64;
     for row in 0..50_000 + extra_rows {
         let tenant = if row >= 50_000 || row % 100 < 4 { 0 } else { 1 + row % 997 };
         text.push_str(&format!("{row},t{tenant},r\n"));
     }
-    let mut grown = TableSample::new(text.as_bytes());
-    grown.read(text.as_bytes(), true);
+    let grown = sample_csv(&text);
     assert!((headroom(&grown) - 1.0).abs() < 0.01, "{}", headroom(&grown));
 }
 
 #[test]
 fn example_table_recommends_shop_id() {
-    let table = example::table();
-    let mut sample = TableSample::new(table.as_bytes());
-    sample.read(table.as_bytes(), true);
+    let sample = sample_csv(&example::table());
     let requirements = requirements(&sample, example::QUERIES);
     let results = measure_candidates(&sample, &requirements);
     let advice =
@@ -255,14 +269,14 @@ fn example_table_recommends_shop_id() {
         (candidate_name(best, &sample.column_names).as_str(), advice.is_acceptable),
         ("shop_id", true)
     );
-    assert!(best.top_value.1 < 0.05 && advice.caveats.len() >= 2, "{best:?} {advice:?}");
+    let (_, top_share) = best.top_value;
+    assert!(top_share < 0.05 && advice.caveats.len() >= 2, "{best:?} {advice:?}");
 }
 
 #[test]
 fn handles_degenerate_tables() {
     for text in ["", "a\n", "a,b\n,\n", "\"", "1\n1\n1\n", "a\u{0}b,\u{feff}\n1,2\n"] {
-        let mut sample = TableSample::new(text.as_bytes());
-        sample.read(text.as_bytes(), true);
+        let sample = sample_csv(text);
         let requirements = ShardingRequirements {
             nodes: 0,
             target_nodes: u32::MAX,

@@ -1,4 +1,7 @@
 //! Property tests of vertical partitioning.
+//!
+//! A group is a list of the indexes of columns that are stored together. A query's `share` is its
+//! fraction of the workload, in millionths.
 
 use proptest::prelude::*;
 use shardlab_placement::column::{AccessPattern, Query, Table};
@@ -7,8 +10,8 @@ use shardlab_test_scale as scale;
 fn table() -> impl Strategy<Value = Table> {
     let bytes = prop_oneof![0..100_u64, 1_000..100_000_u64, Just(u64::MAX)];
     (prop::collection::vec(bytes, 0..12), 0..1_000_000_u64, 0..70_000_u64, 0..100_u64).prop_map(
-        |(columns, rows, page, header)| Table {
-            columns,
+        |(column_bytes, rows, page, header)| Table {
+            columns: column_bytes,
             rows,
             page_bytes: page,
             header_bytes: header,
@@ -26,7 +29,7 @@ proptest! {
         let chosen: Vec<usize> = chosen.into_iter().collect();
         let access = if scan { AccessPattern::Scan } else { AccessPattern::PointLookup };
         let query = Query { columns: chosen.clone(), access, share: 1_000_000 };
-        let rest = (0..table.columns.len()).filter(|at| !chosen.contains(at)).collect();
+        let rest = (0..table.columns.len()).filter(|column| !chosen.contains(column)).collect();
         let groups = vec![chosen, rest];
         let (before, after) = (table.bytes_read(&table.unpartitioned(), &query), table.bytes_read(&groups, &query));
         prop_assert!(after <= before || table.columns.is_empty(), "partitioned: {after} bytes, unpartitioned: {before} bytes");
@@ -34,9 +37,9 @@ proptest! {
     }
 
     #[test]
-    fn a_query_of_every_group_reads_them_all(table in table(), at in 0..12_usize) {
+    fn a_query_of_every_group_reads_them_all(table in table(), split in 0..12_usize) {
         let all: Vec<usize> = (0..table.columns.len()).collect();
-        let (left, right) = all.split_at(at.min(all.len()));
+        let (left, right) = all.split_at(split.min(all.len()));
         let groups = vec![left.to_vec(), right.to_vec()];
         let query = Query { columns: all.clone(), access: AccessPattern::Scan, share: 1 };
         let needed: Vec<usize> = table.groups_needed(&groups, &query);

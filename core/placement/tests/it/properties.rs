@@ -18,7 +18,7 @@ use shardlab_test_scale as scale;
 /// Number of keys checked against each generated cluster.
 const KEYS: u64 = 500;
 
-/// Names and weights of the nodes of a cluster.
+/// Names and weights of the nodes of a cluster. Weights are in hundredths; 100 is the default.
 fn nodes() -> impl Strategy<Value = Vec<(String, u32)>> {
     prop::collection::vec(prop_oneof![Just(100), 1..400_u32], 1..24).prop_map(|weights| {
         weights.into_iter().enumerate().map(|(n, weight)| (format!("n{}", n + 1), weight)).collect()
@@ -57,7 +57,7 @@ fn any_strategy() -> impl Strategy<Value = PlacementStrategy> {
     prop_oneof![
         minimal_strategy(),
         Just(PlacementStrategy::Modulo),
-        (2..9_u32).prop_map(|fanout| PlacementStrategy::Skeleton { fanout: fanout }),
+        (2..9_u32).prop_map(|fanout| PlacementStrategy::Skeleton { fanout }),
         (7..3_000_u32).prop_map(|size| PlacementStrategy::Maglev { size }),
         (1..50_u32).prop_map(|vnodes| PlacementStrategy::Bounded { vnodes, slack_percent: 25 }),
         Just(PlacementStrategy::Slots { count: 16_384, slot_hash: SlotHash::Redis }),
@@ -152,6 +152,8 @@ proptest! {
     ) {
         let map = PlacementMap::with_nodes(&strategy, &node_specs(&nodes));
         for key in 0..KEYS {
+            // The prefix is one of seven tenants, by which list and directory placement assign
+            // keys.
             let text = format!("t{}:{key}", key % 7);
             let hashed = HashedKey::new(text.as_bytes());
             let key_owners = map.owners(hashed, replicas);
@@ -245,6 +247,7 @@ proptest! {
         for (number, action, weight) in steps {
             let node = NodeId(number);
             let name = format!("n{number}");
+            // One step in three is a leave; the others are joins.
             if action == 0 {
                 map.leave(node);
                 members.remove(&node);
@@ -296,10 +299,10 @@ proptest! {
             PartitionLevel { column: "month".into(), part: Some(1), method: PartitionMethod::Range(texts(&["03", "06", "09"])) },
             PartitionLevel { column: "user".into(), part: Some(2), method: PartitionMethod::Hash(5) },
         ]);
-        let wanted: Vec<&str> = regions.iter().map(|at| REGIONS[*at]).collect();
+        let queried_regions: Vec<&str> = regions.iter().map(|at| REGIONS[*at]).collect();
         let mut text = format!("month >= {low:02} and month < {high:02}");
-        if !wanted.is_empty() {
-            text = format!("{text} and region in ({})", wanted.join(", "));
+        if !queried_regions.is_empty() {
+            text = format!("{text} and region in ({})", queried_regions.join(", "));
         }
         if filter_by_user {
             text = format!("{text} and user = {user}");
@@ -310,14 +313,15 @@ proptest! {
             for region in REGIONS {
                 for row_user in [user, user + 1] {
                     let row_matches = (low..high).contains(&month)
-                        && (wanted.is_empty() || wanted.contains(&region))
+                        && (queried_regions.is_empty() || queried_regions.contains(&region))
                         && (!filter_by_user || row_user == user);
+                    // A partition index is a mixed-radix number with one digit per level.
                     let mut rest = layered.partition(format!("{region}:{month:02}:{row_user}").as_bytes());
                     let mut is_scanned = true;
                     for (level, pruned) in levels.iter().zip(&plan.levels).rev() {
-                        let number = rest % level.len() as usize;
+                        let index_in_level = rest % level.len() as usize;
                         rest /= level.len() as usize;
-                        is_scanned &= pruned.remaining.iter().any(|(kept, _)| *kept as usize == number);
+                        is_scanned &= pruned.remaining.iter().any(|(kept, _)| *kept as usize == index_in_level);
                     }
                     prop_assert!(is_scanned || !row_matches, "{text}: {region}:{month:02}:{row_user}");
                 }

@@ -1,4 +1,6 @@
 //! Compares each placement strategy with the predictions of its paper.
+//!
+//! Node weights are percentages, so `[100; 100]` is 100 nodes of equal weight.
 
 use std::fmt::Write as _;
 
@@ -13,7 +15,7 @@ fn hashed_key(key: u64) -> HashedKey<'static> {
     HashedKey { position: mix(key), key: &[] }
 }
 
-/// Prefixes node names with `layout` to get independent layouts.
+/// Prefixes node names with `layout`, so that each value hashes the nodes to different positions.
 fn build_map(strategy: &Strategy, layout: u32, weights: &[u32]) -> PlacementMap {
     let names: Vec<String> = (0..weights.len()).map(|n| format!("{layout}/n{n}")).collect();
     let specs: Vec<NodeSpec<'_>> = (0..)
@@ -116,14 +118,18 @@ fn strategies_match_theoretical_predictions() {
             let ring = build_map(&Strategy::ring(vnodes), layout, &[100; 100]);
             let shares: Vec<f64> =
                 ring.shares_ppm(&nodes(100)).into_iter().map(f64::from).collect();
-            sum += evenness(&shares).0;
+            let (variation, _) = evenness(&shares);
+            sum += variation;
         }
+        // With n nodes of v vnodes each, stddev/mean is √((n - 1) / (nv + 1)).
         let theory = (99.0 / (100.0 * f64::from(vnodes) + 1.0)).sqrt();
         let claim = format!("ring, 100 nodes, {vnodes} vnodes: stddev/mean");
         table.check_row(&claim, theory, sum / f64::from(LAYOUTS), theory * 0.12);
     }
     let (spread, _) = evenness(&counts(&build_map(&Strategy::Jump, 0, &[100; 100]), 100));
+    // The prediction is √((n - 1) / KEYS).
     table.check_row("jump, 100 nodes: stddev/mean (binomial)", 0.0222, spread, 0.005);
+    // `excess_movement` is the share of keys that Maglev moves beyond the optimal 1 / (n + 1).
     for (count, size, excess_movement) in
         [(10, 65_537, 0.0024), (100, 65_537, 0.0055), (100, 655_373, 0.0015)]
     {
@@ -155,6 +161,7 @@ fn strategies_match_theoretical_predictions() {
         let claim = format!("bounded, {slack_percent} % slack, one vnode: max/mean");
         table.check_row(&claim, theory, f64::from(max) * 100.0 / KEYS as f64, 0.001);
     }
+    // With k probes, the predicted max/mean is k / (k - 1).
     for (probes, theory) in [(3, 1.5), (5, 1.25), (11, 1.1), (21, 1.05)] {
         let layout = |layout| build_map(&Strategy::MultiProbe { probes }, layout, &[100; 100]);
         let peak = |layout_index| evenness(&counts(&layout(layout_index), 100)).1;

@@ -107,7 +107,8 @@ impl<P: Payload> Write<P> {
         for (group, change) in self.parts {
             match change {
                 GroupWrite::Raft(write) => {
-                    // A crash may keep this write and lose the one that created the replica.
+                    // A crash may keep this write and lose the `Create` that would have removed
+                    // the tombstone.
                     if durable.tombstones.contains_key(&group) {
                         continue;
                     }

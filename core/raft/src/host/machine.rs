@@ -1,4 +1,5 @@
-//! `Machine` implementation for `Host`.
+//! The simulator's `Machine` interface for `Host`, which runs replicas of many Raft groups on one
+//! node. A `member` is the local replica of a group; an idle group quiesces (stops its heartbeats).
 
 use super::{
     App, Config, Durable, Envelope, GroupId, GroupMessage, GroupWrite, Host, HostContext,
@@ -102,7 +103,9 @@ impl<A: App> Host<A> {
     ) {
         if let Some(tombstone) = self.tombstones.get(&group) {
             let reply = GroupMessage::ReplicaDestroyed(tombstone.replica);
-            self.outbox.send(from, group, reply, true);
+            // Hold the reply until the pending disk write is durable.
+            let after_write = true;
+            self.outbox.send(from, group, reply, after_write);
             return;
         }
         let quiesced = self.member(group).filter(|member| member.quiesced);
@@ -150,6 +153,7 @@ impl<A: App> Host<A> {
 
     fn on_stored(&mut self, write_seq: u32, ctx: &mut HostContext<'_, A>) {
         while let Some((group, generation, write_seq)) = self.outbox.pop_completed(write_seq) {
+            // Ignore writes of an earlier, destroyed replica of the same group.
             if self.members.get(&group).is_some_and(|member| member.generation == generation) {
                 let timer = crate::Timer::Stored(write_seq);
                 self.step_group(group, ctx, |node, node_ctx| node.on_timer(timer, node_ctx));
@@ -161,8 +165,14 @@ impl<A: App> Host<A> {
     fn on_request(&mut self, id: RequestId, request: Request<A>, ctx: &mut HostContext<'_, A>) {
         let reply = match request {
             Request::Group(group, request) => self.on_group_request(id, group, request, ctx),
-            Request::Create(group, voters) => Some(self.create(group, voters, self.wiped, ctx)),
-            Request::Bootstrap(group, voters) => Some(self.create(group, voters, false, ctx)),
+            Request::Create(group, voters) => {
+                let may_have_existed = self.wiped;
+                Some(self.create(group, voters, may_have_existed, ctx))
+            }
+            Request::Bootstrap(group, voters) => {
+                let may_have_existed = false;
+                Some(self.create(group, voters, may_have_existed, ctx))
+            }
             Request::SetDiskId(disk_id) => {
                 self.outbox.write(GroupId::default(), GroupWrite::SetDiskId(disk_id));
                 Some(Reply::Accepted)

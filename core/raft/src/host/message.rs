@@ -1,4 +1,7 @@
-//! Messages, timers, requests and trace events of a host.
+//! Messages, timers, requests and trace events of a host: a node that runs replicas of many Raft
+//! groups. An idle group *quiesces*, which stops its heartbeats until it is woken.
+//!
+//! `tagged!` implements `Hash` with fixed variant tags, which keeps trace hashes stable.
 
 use super::GroupId;
 use crate::entry::Payload;
@@ -109,6 +112,7 @@ pub enum Request<P: Payload> {
     /// Like `Create` for a group known to be new, so that even a wiped host may use the first
     /// replica id.
     Bootstrap(GroupId, Vec<NodeId>),
+    /// Persists an identifier of this host's disk.
     SetDiskId(u64),
 }
 

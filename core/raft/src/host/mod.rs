@@ -13,7 +13,7 @@
 //! the network.
 //!
 //! A destroyed replica leaves a tombstone, which tells the leader that its log is gone. If the
-//! group returns, it gets a new replica id (see `readmit`).
+//! group is later recreated on this host, its replica gets a new id (see `readmit`).
 //!
 //! CockroachDB's range quiescence and TiKV's region hibernation are similar. Instead of a shared
 //! liveness record, hosts here compare digests of their quiesced groups.
@@ -207,6 +207,7 @@ impl<A: App> Host<A> {
             last_entry: EntryId::default(),
         };
         self.members.insert(group, Box::new(member));
+        // An empty step applies the snapshot and committed entries that the node recovered.
         self.step_group(group, ctx, |_, _| {});
     }
 
@@ -367,6 +368,7 @@ fn effect_sink<A: App>(
             outbox.fence = true;
             after_write = true;
         }
+        // `Stored` is not a timeout: it notifies the node that a write has become durable.
         Effect::SetTimer { timer: super::Timer::Stored(write_seq), .. } => {
             outbox.track_write(group, generation, write_seq);
         }

@@ -1,4 +1,5 @@
-//! Batches the effects of a host's groups.
+//! Batches the messages, disk writes and replies of all Raft groups on one host (a Multi-Raft
+//! server). A "node" here is the Raft state machine of one group's replica on this host.
 
 use super::{
     App, Envelope, GroupId, GroupMessage, GroupWrite, HostContext, HostEvent, LivenessHeartbeat,
@@ -58,7 +59,8 @@ impl<A: App> PeerBatches<A> {
     }
 }
 
-/// Group, replica generation and the node's write sequence number.
+/// Group, replica generation and the node's write sequence number. The generation distinguishes
+/// successive replicas of one group on this host.
 type NodeWriteId = (GroupId, u32, u32);
 
 #[derive(Clone, Debug)]
@@ -67,7 +69,7 @@ pub(super) struct Outbox<A: App> {
     writes: Vec<(GroupId, GroupWrite<A>)>,
     /// Sent once `writes` are durable.
     deferred: PeerBatches<A>,
-    /// Deferred messages depend on a write that is already in flight.
+    /// Set if deferred messages must wait for an earlier write that is still in flight.
     pub fence: bool,
     events: VecDeque<HostEvent<A>>,
     replies: VecDeque<(RequestId, Reply)>,
@@ -75,6 +77,7 @@ pub(super) struct Outbox<A: App> {
     inflight_writes: VecDeque<(u32, NodeWriteId)>,
     write_seq: u32,
     flush_armed: bool,
+    /// Set by the host when the flush timer fires.
     pub flush_due: bool,
     /// A node halted, which stops the whole process.
     pub halted: bool,
@@ -168,6 +171,7 @@ impl<A: App> Outbox<A> {
         if !self.writes.is_empty() {
             self.write_seq = self.write_seq.wrapping_add(1);
             ctx.persist(Write { parts: core::mem::take(&mut self.writes) });
+            // Effects after a write are held until it is durable, so this timer signals completion.
             ctx.set_timer(Timer::Stored(self.write_seq), Duration::ZERO);
         } else if self.fence {
             ctx.fence();

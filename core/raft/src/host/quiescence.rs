@@ -1,5 +1,8 @@
 //! Quiescence: idle groups have no timers and send no messages.
 //!
+//! A *host* is a process with replicas of many Raft groups. It batches their messages to each peer
+//! host into one *envelope*.
+//!
 //! A leader whose followers are caught up sends `Quiesce` and cancels its timers; followers with
 //! the same log do likewise. Their hosts then exchange one `LivenessHeartbeat` per interval,
 //! however many groups they share. Any other envelope also proves liveness.
@@ -28,6 +31,9 @@ use alloc::vec::Vec;
 use shardlab_base::hash::mix;
 use shardlab_base::{Duration, NodeId, Time};
 
+/// The `after_write` argument of `Outbox::send` for a message that waits for no disk write.
+const SEND_IMMEDIATELY: bool = false;
+
 /// Summary of a set of quiesced groups.
 #[derive(Clone, Debug, Default)]
 struct QuiescedGroups {
@@ -38,6 +44,7 @@ struct QuiescedGroups {
 
 #[derive(Clone, Debug, Default)]
 struct Peer {
+    /// Changes whenever the peer restarts; `None` before the first contact.
     incarnation: Option<u64>,
     last_contact: Time,
     /// Quiesced groups that this host leads and the peer follows.
@@ -105,7 +112,7 @@ impl<A: App> Host<A> {
         let (term, last) = (node.term, node.log.last());
         for (peer, progress) in node.progress() {
             let item = GroupMessage::Quiesce { term, to: progress.replica, last };
-            self.outbox.send(*peer, group, item, false);
+            self.outbox.send(*peer, group, item, SEND_IMMEDIATELY);
         }
         self.quiesce(group, ctx);
         true
@@ -268,7 +275,7 @@ impl<A: App> Host<A> {
         for (group, member) in self.members.iter() {
             let node = member.node();
             if member.quiesced && node.role != Role::Leader && node.leader == Some(from) {
-                self.outbox.send(from, *group, GroupMessage::CheckQuiesced(node.term), false);
+                self.outbox.send(from, *group, GroupMessage::CheckQuiesced(node.term), SEND_IMMEDIATELY);
             }
         }
     }
@@ -278,7 +285,7 @@ impl<A: App> Host<A> {
         let is_leader_in_term = |node: &Node<A>| node.role == Role::Leader && node.term == term;
         let member = self.members.get(&group);
         if !member.is_some_and(|member| member.quiesced && is_leader_in_term(member.node())) {
-            self.outbox.send(from, group, GroupMessage::Unquiesce(term), false);
+            self.outbox.send(from, group, GroupMessage::Unquiesce(term), SEND_IMMEDIATELY);
         }
     }
 
@@ -325,6 +332,7 @@ impl<P: Payload> Node<P> {
     fn leader_can_quiesce(&self) -> bool {
         let last = self.log.last().index;
         let members = self.members();
+        // `target` is an unfinished membership change. Readmitted replicas rejoin after data loss.
         let membership_stable = !members.is_joint()
             && members.target.is_none()
             && members.readmitted.iter().all(|replica| !replica.pending_promotion);

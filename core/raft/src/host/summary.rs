@@ -1,5 +1,7 @@
 //! Compact envelope summaries for the trace. Whole envelopes would take about 40% of the memory of
 //! a run with 100 groups.
+//!
+//! An envelope is one network message between two hosts; its items are messages of their groups.
 
 use super::{Envelope, GroupId, GroupMessage};
 use crate::entry::Payload;
@@ -10,6 +12,7 @@ use shardlab_base::MessageClass;
 
 #[derive(Clone, Debug)]
 pub struct EnvelopeSummary {
+    /// `None` if the envelope holds no Raft message; it is then shown as a liveness heartbeat.
     message_kind: Option<MessageKind>,
     groups: Groups,
     /// Represents the full contents in the trace hash.
@@ -40,7 +43,7 @@ impl<P: Payload> Envelope<P> {
 }
 
 impl EnvelopeSummary {
-    /// `digest` is that of the send event.
+    /// `digest` is the hash recorded by the trace event that sent the envelope.
     #[inline]
     #[must_use]
     pub fn of<P: Payload>(envelope: &Envelope<P>, digest: u64) -> Self {

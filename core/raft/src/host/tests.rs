@@ -1,4 +1,8 @@
 //! Multi-Raft tests in the simulator.
+//!
+//! A host runs one replica, or *member*, of each of its groups. An idle group *quiesces*: it stops
+//! sending heartbeats. A replica that is recreated without its data gets a new replica ID and is
+//! excluded from quorums until the group *readmits* it under that ID.
 
 use super::{
     App, Config, Durable, GroupId, GroupWrite, Host, HostEvent, Request, Tombstone, WakeReason,
@@ -197,6 +201,7 @@ fn groups_are_independent() {
 
 #[test]
 fn idle_groups_quiesce() {
+    // `quiesce_after` counts idle heartbeats; zero disables quiescence.
     let count_events_and_messages = |groups, quiesce_after| {
         let mut cluster =
             TestCluster::new(1, 3, groups, |config| config.quiesce_after = quiesce_after);
@@ -207,7 +212,7 @@ fn idle_groups_quiesce() {
         );
         cluster.events.clear();
         cluster.run(Duration::seconds(1));
-        (cluster.events.len(), cluster.sent_count())
+        cluster.events.len()
     };
     let (single_group, awake, quiesced) = (
         count_events_and_messages(1, 0),
@@ -215,11 +220,11 @@ fn idle_groups_quiesce() {
         count_events_and_messages(100, 8),
     );
     assert!(
-        quiesced.0 <= 3 * single_group.0,
+        quiesced <= 3 * single_group,
         "100 quiesced groups: {quiesced:?}, one group: {single_group:?}"
     );
     assert!(
-        awake.0 <= 4 * single_group.0,
+        awake <= 4 * single_group,
         "100 awake groups: {awake:?}, one group: {single_group:?}"
     );
 }
@@ -312,7 +317,7 @@ fn destroyed_quiesced_leader_is_replaced_and_readmitted() {
     cluster.events.clear();
     cluster.world.request(old_leader, Request::Destroy(GroupId(1)), &mut cluster.events);
     cluster.run(Duration::seconds(2));
-    // The host is healthy, so only the digest reveals the loss.
+    // The host is healthy, so only its heartbeats' digest of quiesced groups reveals the loss.
     let detected = cluster.events.iter().any(|event| {
         matches!(
             event.kind,
@@ -374,15 +379,15 @@ fn linger_batches_writes_and_messages() {
             .count();
         (cluster.sent_count(), writes)
     };
-    let (unbatched, batched) =
+    let ((unbatched_messages, unbatched_writes), (batched_messages, batched_writes)) =
         (count_messages_and_writes(Duration::ZERO), count_messages_and_writes(Duration::millis(1)));
     assert!(
-        batched.0 * 4 <= unbatched.0,
-        "too many messages: batched {batched:?}, unbatched {unbatched:?}"
+        batched_messages * 4 <= unbatched_messages,
+        "too many messages: batched {batched_messages}, unbatched {unbatched_messages}"
     );
     assert!(
-        batched.1 * 4 <= unbatched.1,
-        "too many writes: batched {batched:?}, unbatched {unbatched:?}"
+        batched_writes * 4 <= unbatched_writes,
+        "too many writes: batched {batched_writes}, unbatched {unbatched_writes}"
     );
 }
 

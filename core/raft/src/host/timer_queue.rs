@@ -1,4 +1,4 @@
-//! Multiplexes the timers of all groups onto one host timer.
+//! Multiplexes the timers of all Raft groups on a host (one machine) onto a single timer.
 
 use super::{App, GroupId, HostContext, Timer};
 use crate::Timer as RaftTimer;
@@ -13,7 +13,7 @@ pub(super) struct TimerQueue {
     by_group: BTreeMap<GroupId, [Option<Time>; 4]>,
     /// The deadline that the host timer is set to.
     armed_for: Option<Time>,
-    /// Time of the current step, rounded up to the deadline if clock drift fired the timer early.
+    /// Time of the event being handled, raised to the deadline if clock drift fired it early.
     now: Time,
     heartbeat_interval: Duration,
 }
@@ -27,7 +27,7 @@ fn key(due: Time, group: GroupId, slot: usize) -> u128 {
     !(u128::from(due.0) << 64 | u128::from(group.0) << 32 | slot as u128)
 }
 
-/// `Stored` has no slot, because the outbox tracks write completions.
+/// `Stored` has no slot: it signals a completed disk write, which the host tracks separately.
 fn slot(timer: RaftTimer) -> Option<usize> {
     match timer {
         RaftTimer::Election => Some(0),
@@ -106,7 +106,7 @@ impl TimerQueue {
 
     fn peek(&self) -> Option<(Time, GroupId, RaftTimer)> {
         let key = !*self.queue.last()?;
-        Some((Time((key >> 64) as u64), GroupId((key >> 32) as u32), TIMERS[key as usize % 4]))
+        Some((Time((key >> 64) as u64), GroupId((key >> 32) as u32), TIMERS[key as usize % TIMERS.len()]))
     }
 
     pub(super) fn pop_expired(&mut self) -> Option<(GroupId, RaftTimer)> {

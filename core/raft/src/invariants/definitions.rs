@@ -3,7 +3,7 @@
 use alloc::string::String;
 use shardlab_base::{NodeId, Time};
 
-/// The safety properties of Figure 3 of the paper, plus implementation invariants.
+/// The safety properties of Figure 3 of the Raft paper, plus implementation invariants.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[repr(u8)]
 pub enum RaftInvariant {

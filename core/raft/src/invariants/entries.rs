@@ -8,6 +8,7 @@ use alloc::vec::Vec;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct ObservedEntry {
     pub(super) entry_id: EntryId,
+    /// The term of the preceding entry.
     pub(super) prev_term: Term,
     pub(super) digest: u64,
     /// Sequence number of the trace event that first appended the entry.

@@ -70,6 +70,7 @@ struct FirstCommit {
 struct ObservedVote {
     to: NodeId,
     term: Term,
+    /// The voter's replica id, which changes when the node loses its data.
     replica: ReplicaId,
     seq: u32,
 }
@@ -83,6 +84,7 @@ pub struct RaftChecker {
     committed: TermRuns,
     /// One per term in which entries were committed, in order.
     first_commits: Vec<FirstCommit>,
+    /// Counts of what the run exercised, to show that the invariants did not hold vacuously.
     coverage: RaftCoverage,
     violations: Rc<Vec<Violation>>,
     violation_count: u32,
@@ -460,7 +462,8 @@ impl RaftChecker {
     }
 
     fn record_entry(&mut self, recorded: ObservedEntry) {
-        if self.entries.insert(recorded) {
+        let evicted_old_entries = self.entries.insert(recorded);
+        if evicted_old_entries {
             let first_retained = self.entries.first_index();
             self.committed.discard_before(first_retained);
             for node in &mut self.nodes {
@@ -544,13 +547,13 @@ impl RaftChecker {
         }
         let log = &self.nodes[node.index()].log;
         if let Some(index) = log.first_conflict(&self.committed, previous, upto) {
-            let terms = (log.term_at(index), self.committed.term_at(index));
+            let (own_term, committed_term) = (log.term_at(index), self.committed.term_at(index));
             let message = format!(
                 "{node} commits {}@{}, but {}@{} is already committed",
                 index.0,
-                terms.0.unwrap_or_default().0,
+                own_term.unwrap_or_default().0,
                 index.0,
-                terms.1.unwrap_or_default().0
+                committed_term.unwrap_or_default().0
             );
             let conflicting_seq = self.commit_event_seq(index);
             self.report(RaftInvariant::StateMachineSafety, origin, conflicting_seq, message);

@@ -1,5 +1,9 @@
 //! Each script violates an invariant or serves a stale read with its planted bug, and passes
 //! without it.
+//!
+//! Nodes are numbered from zero, and a log is written as the terms of its entries. The helpers
+//! take `inject(from, to, term, body)`, `deliver(from, to)`, `propose(node, command)`,
+//! `read(node, read_id, use_lease)` and `entry_id(index, term)`.
 
 use super::{RaftChecker, RaftInvariant};
 use crate::bug::Bugs;
@@ -11,6 +15,7 @@ use shardlab_base::{Duration, NodeId, Time};
 
 fn violated_invariants(net: &TestNetwork) -> Vec<RaftInvariant> {
     let mut checker = RaftChecker::new();
+    // `net.starts` holds the positions in `net.events` at which a node booted.
     let mut starts = net.starts.iter().peekable();
     for (seq, (node, event)) in net.events.iter().enumerate() {
         while starts.next_if(|start| **start == seq).is_some() {
@@ -294,10 +299,12 @@ fn reused_read_is_stale() {
         net.elect(1);
         net.propose(1, 2).expect("the leader should accept the request");
         net.deliver_all();
-        // The client reuses its token.
+        // The client reuses its read ID. The bug makes that ID the ReadIndex context, so replies
+        // to the first read confirm the second.
         net.read(0, 1, false);
         net.deliver_all();
-        has_stale_read(&net, 0, 2);
+        assert_eq!(violated_invariants(&net), []);
+        // The second read is stale if the deposed leader completed it.
         net.nodes[0].reads.len() == 2 && net.commit_index(0) < net.commit_index(1)
     };
     assert!(!script(Bugs::default()));

@@ -1,4 +1,6 @@
 //! Bounded history of state digests by applied index.
+//!
+//! Replicas that have applied the same log index must report the same state machine digest.
 
 use crate::Index;
 use alloc::collections::VecDeque;

@@ -27,6 +27,7 @@ struct History {
 }
 
 impl History {
+    /// Starts each node with one event, so a test's first own event has sequence number `nodes`.
     fn new(nodes: u32) -> Self {
         let mut history = Self { checker: RaftChecker::new(), seq: 0 };
         for node in 0..nodes {
@@ -59,6 +60,7 @@ impl History {
         self.votes_as(0, node, to, term)
     }
 
+    /// `replica` identifies the node's incarnation, which changes when it loses its disk.
     fn votes_as(&mut self, replica: u32, node: u32, to: u32, term: u32) -> &mut Self {
         let replica = ReplicaId(replica);
         self.observe(node, &RaftEvent::Voted { to: NodeId(to), term: Term(term), replica })
@@ -285,7 +287,7 @@ fn snapshot_covers_log_prefix() {
 fn counts_coverage() {
     let mut history = History::new(2);
     let members = Rc::new(
-        Membership::from_voters([NodeId(0)]).enter_joint(&[], true).expect("a voter should remain"),
+        Membership::from_voters([NodeId(0)]).enter_joint(&[], /* auto_leave */ true).expect("a voter should remain"),
     );
     let entry_id = EntryId::new(Index(1), Term(1));
     history.changes_role(0, Role::PreCandidate, 0, (0, 0)).changes_role(

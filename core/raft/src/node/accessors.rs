@@ -1,4 +1,6 @@
 //! Read-only accessors of `Node`.
+//!
+//! `Node::memberships` holds (log index, membership) pairs in log order.
 
 use super::{Node, Role};
 use crate::bug::Bug;
@@ -27,6 +29,7 @@ impl<P: Payload> Node<P> {
         self.vote
     }
 
+    /// Identifies the node's persistent state. A node that loses data takes a new ID.
     #[must_use]
     pub fn replica(&self) -> ReplicaId {
         self.replica
@@ -79,6 +82,7 @@ impl<P: Payload> Node<P> {
         &self.memberships[self.memberships.len() - 1].1
     }
 
+    /// The log index at which the latest membership took effect.
     #[must_use]
     pub fn membership_index(&self) -> Index {
         self.memberships[self.memberships.len() - 1].0

@@ -1,4 +1,7 @@
 //! Write batching, and deferral of messages until the state they depend on is durable.
+//!
+//! The context holds back every effect that follows `persist` or `fence` until the writes are
+//! durable. A *replica id* identifies a node's disk contents and changes when it loses data.
 
 use super::{Node, NodeContext, Role};
 use crate::bug::Bug;
@@ -29,7 +32,7 @@ pub(crate) struct WriteState<P: Payload> {
     /// Sent once the queued and in-flight writes are durable.
     pub deferred_messages: Vec<(NodeId, Message<P>)>,
     pub deferred_events: Vec<RaftEvent<P>>,
-    /// A write that must complete before another is issued.
+    /// Sequence number of a write that must complete before another is issued.
     pub barrier: Option<u32>,
     /// In-flight appends: sequence number and last entry.
     pub appends: VecDeque<(u32, EntryId)>,
@@ -82,9 +85,9 @@ impl<P: Payload> Node<P> {
         Some(self.hard_state())
     }
 
-    /// Queues a write that blocks later writes and messages. A crash may keep any subset of
-    /// in-flight writes, so a later one must not reach the old disk state, and no message may carry
-    /// a replica id that a crash would revert.
+    /// Queues a write that must be durable before later writes are issued or messages sent. A crash
+    /// may keep any subset of in-flight writes, so a later write could otherwise survive without
+    /// this one, and a message could carry a replica id that the crash reverts.
     pub(crate) fn save_with_barrier(&mut self, write: Write<P>) {
         let write_seq = self.save(write);
         self.write_state.barrier = Some(write_seq);
@@ -157,9 +160,10 @@ impl<P: Payload> Node<P> {
         self.flush(ctx);
     }
 
-    /// Issues the queued writes as one, then the deferred messages. With several writes per step, a
-    /// later step's write could overtake the second. Messages that depend only on earlier writes
-    /// use a fence instead of another sync.
+    /// Issues the queued writes as one batch, then the deferred messages. If they were issued
+    /// separately, the second would wait for the first, and a write from a later step could
+    /// overtake it. Messages that depend only on earlier writes use a fence instead of another
+    /// sync.
     #[inline]
     pub(crate) fn flush(&mut self, ctx: &mut NodeContext<'_, P>) {
         if !(self.write_state.batching
@@ -183,6 +187,7 @@ impl<P: Payload> Node<P> {
         if let Some(write) = write {
             self.write_state.issued = self.write_state.issued.wrapping_add(1);
             ctx.persist(write);
+            // The timer is held back by the write, so it fires when the write is durable.
             ctx.set_timer(Timer::Stored(self.write_state.issued), Duration::ZERO);
         } else if !self.write_state.deferred_messages.is_empty()
             && self.write_state.issued != self.write_state.completed

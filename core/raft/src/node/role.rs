@@ -27,12 +27,15 @@ impl<P: Payload> Node<P> {
             self.term = term;
             self.vote = None;
             self.mark_hard_state_dirty();
+            // `safe_time`, as of which this node had every committed entry, was a reading of the
+            // previous leader's clock.
             self.safe_time = None;
             // The previous leader will not finish its snapshot transfer.
             self.incoming_snapshot = None;
         }
         self.role = Role::Follower;
         self.votes.clear();
+        // Stop waiting for the disk write that persists this node's vote for itself.
         self.write_state.self_vote_seq = None;
         self.set_leader(leader);
         if was_leader {

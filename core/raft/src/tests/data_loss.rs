@@ -1,10 +1,17 @@
 //! Data loss and readmission.
+//!
+//! A node that has lost acknowledged data takes a new `ReplicaId` and counts toward no quorum until
+//! the leader *readmits* it by recording that id in the membership.
+//!
+//! `TestNetwork` methods take node numbers first: `propose(node, command)` and
+//! `inject(from, to, term, body)`. `net.events` holds `(node, event)` pairs.
 
 use super::TestPayload;
 use super::net::{TestMessage, TestNetwork, entry_id, ids};
 use crate::{Body, Durable, Index, RaftError, RaftEvent, ReplicaId, Role, Timer, Write};
 use shardlab_base::{Duration, NodeId, Rng};
 
+/// A cluster in which node 0 leads and has committed `entries` commands.
 fn three_node_cluster(entries: u32) -> TestNetwork {
     let mut net = TestNetwork::new(3);
     net.elect(0);
@@ -122,6 +129,7 @@ fn replies_from_old_replica_are_ignored() {
     wipe(&mut net, 2);
     run_heartbeats(&mut net, 1);
     let replica = net.node(2).replica();
+    // `inject` sends as `ReplicaId::FIRST`, the id that node 2 had before the wipe.
     net.inject(2, 0, 1, Body::Appended { upto: last });
     net.inject(2, 0, 1, Body::HeartbeatReply { round: 1 });
     let peer = net.node(0).progress().iter().find(|(node, _)| *node == NodeId(2));
@@ -168,6 +176,7 @@ fn recovery_reconciles_memory_and_disk() {
     let (mut lost, mut intact) = (0, 0);
     for _ in 0..2_000 {
         let mut net = three_node_cluster(rng.between(1, 12) as u32);
+        // Compact in half of the runs; the probability is in parts per million.
         if rng.bernoulli(500_000) {
             let applied = Index(rng.between(1, net.node(2).applied().0));
             net.step(2, |node, ctx| node.compact(applied, alloc::vec![1], ctx));
@@ -207,6 +216,7 @@ fn any_subset_of_inflight_writes_may_survive() {
     let mut rng = Rng::derive(12, 4);
     let mut multi_write_runs = 0;
     for round in 0..2_000 {
+        // Each list holds the terms of a node's entries. Node 1's log conflicts with node 0's.
         let mut net = TestNetwork::from_logs(&[&[1, 1, 3], &[1, 1, 2, 2], &[1, 1]], |_| {});
         net.stall_writes(1);
         net.elect(0);
@@ -225,6 +235,7 @@ fn any_subset_of_inflight_writes_may_survive() {
         multi_write_runs += u32::from(writes.len() > 1);
         net.crash(1);
         for write in writes {
+            // Each in-flight write completes, is torn or is lost.
             match rng.below(3) {
                 0 => write.apply(&mut net.nodes[1].durable),
                 1 => {
@@ -261,7 +272,8 @@ fn wiped_new_voter_does_not_block_joint_change() {
     wipe(&mut net, 3);
     // Bypass the catch-up phase.
     let changes = net.node(0).members().changes_to(&ids(&[0, 2, 3]), &[]);
-    net.step(0, |node, ctx| node.propose_membership_change(&changes, true, ctx))
+    let auto_leave = true;
+    net.step(0, |node, ctx| node.propose_membership_change(&changes, auto_leave, ctx))
         .expect("the leader should accept the request");
     net.deliver_all();
     assert!(net.node(0).members().is_joint(), "the two wiped incoming voters must not count yet");
@@ -273,7 +285,7 @@ fn wiped_new_voter_does_not_block_joint_change() {
     assert_eq!(net.nodes[3].applied, net.nodes[0].applied);
     // An outgoing voter's replica id cannot be replaced.
     let joint =
-        members.enter_joint(&[crate::membership::MembershipChange::Remove(NodeId(0))], true);
+        members.enter_joint(&[crate::membership::MembershipChange::Remove(NodeId(0))], auto_leave);
     let joint = joint.expect("two voters should remain");
     assert_eq!(joint.with_incoming_replica(NodeId(2), ReplicaId(5)), None);
     assert_eq!(joint.replica_of(NodeId(2)), net.node(2).replica());
@@ -286,12 +298,13 @@ fn outgoing_voter_keeps_replica_id() {
     run_heartbeats(&mut net, 8);
     let replica = net.node(2).replica();
     let members = net.node(0).members().clone();
+    let auto_leave = true;
     let joint = members.enter_joint(
         &[
             crate::membership::MembershipChange::Remove(NodeId(2)),
             crate::membership::MembershipChange::Voter(NodeId(5)),
         ],
-        true,
+        auto_leave,
     );
     let joint = joint.expect("voters should remain");
     assert!(joint.outgoing.contains(&NodeId(2)));
@@ -412,7 +425,8 @@ fn follower_with_data_loss_confirms_nothing() {
     net.stall_writes(2);
     net.propose(0, 9).expect("the leader should accept the request");
     net.deliver_all();
-    net.read(0, 1, false);
+    let (read_id, use_lease) = (1, false);
+    net.read(0, read_id, use_lease);
     run_heartbeats(&mut net, 1);
     assert_eq!(net.nodes[0].reads, []);
     let result = net.step(0, |node, ctx| node.transfer(NodeId(2), ctx));

@@ -1,4 +1,8 @@
 //! Elections and terms.
+//!
+//! The helpers take plain numbers: `entry_id(index, term)` and `net.inject(from, to, term, body)`.
+//! `from_logs` takes the terms of each node's entries. A *promotable* node may campaign, and a
+//! `forced` vote request belongs to a leadership transfer.
 
 use super::TestPayload;
 use super::net::{TestNetwork, entry_id, ids};
@@ -106,6 +110,7 @@ fn votes_once_per_term_across_restart() {
 
 #[test]
 fn vote_requires_up_to_date_log() {
+    // Each case gives the (index, term) of the candidate's last entry. The voter's is (2, 2).
     for (candidate_last, expected) in [
         ((0, 0), false),
         ((1, 2), false),
@@ -165,12 +170,6 @@ fn role_follows_tally_for_all_vote_combinations() {
 
 #[test]
 fn split_vote_resolves_in_next_term() {
-    let mut net = TestNetwork::with_config(4, |config| config.pre_vote = false);
-    net.expire_election_timer(0);
-    net.fire_timer(1, Timer::Election);
-    net.advance_time(Duration::seconds(1));
-    net.fire_timer(1, Timer::Election);
-    net.drop_all();
     let mut net = TestNetwork::with_config(4, |config| config.pre_vote = false);
     net.advance_time(Duration::seconds(1));
     net.fire_timer(0, Timer::Election);
@@ -318,8 +317,9 @@ fn non_voters_do_not_campaign() {
     net.fire_timer(3, Timer::Election);
     net.deliver_all();
     assert_eq!((net.leaders(), net.term(0), net.term(3)), ([0].to_vec(), 1, 1));
-    let non_member = Config { members: Rc::default(), ..Config::default() };
-    let non_member = net.add(9, non_member, crate::Durable::default());
+    let config = Config { members: Rc::default(), ..Config::default() };
+    let rng_stream = 9;
+    let non_member = net.add(rng_stream, config, crate::Durable::default());
     net.start(non_member);
     net.expire_election_timer(non_member);
     assert_eq!((net.role(non_member), net.term(non_member)), (Role::Follower, 0));
@@ -346,6 +346,7 @@ fn unapplied_membership_blocks_campaign() {
     let node = net.nodes[1].node.as_mut().expect("the node should be running");
     node.on_timer(Timer::Election, &mut ctx);
     assert_eq!(node.role(), Role::Follower);
+    // Taking the committed entries marks them as applied.
     while node.next_committed().is_some() {}
     let mut ctx = shardlab_base::machine::Context::new(
         NodeId(1),

@@ -1,4 +1,10 @@
 //! Replication flow control.
+//!
+//! `Progress` is the leader's record of one follower. The tests call it with literal arguments:
+//! `on_append_sent(last_index, bytes)`, `on_reject(prev_index, hint)`,
+//! `is_paused(max_appends, max_bytes)` and `on_heartbeat_reply(max_appends, max_bytes, log_end)`.
+//! `on_ack` and `on_reject` return false for a stale reply. `TestNetwork` numbers nodes from zero,
+//! and `entry_id` takes an index and a term.
 
 use super::TestPayload;
 use super::net::{TestNetwork, entry_id};
@@ -109,6 +115,7 @@ fn caught_up_follower_leaves_probe() {
     let mut net = TestNetwork::new(3);
     net.elect(0);
     net.deliver_all();
+    // The leader holds a `(node, progress)` pair for each follower; use the first.
     net.node_mut(0).leader_state.progress[0].1.become_probe(Index(2));
     assert!(matches!(net.node(0).progress()[0].1.state, ProgressState::Probe { .. }));
     net.heartbeat(0);
@@ -166,7 +173,7 @@ fn retained_entries_avoid_snapshot() {
         }
         assert_eq!(net.nodes[2].applied, net.nodes[0].applied);
         let is_snapshot_sent =
-            |event: &&(u32, _)| matches!(event.1, crate::RaftEvent::SnapshotSent { .. });
+            |(_node, event): &&(u32, _)| matches!(event, crate::RaftEvent::SnapshotSent { .. });
         assert_eq!(
             net.events.iter().filter(is_snapshot_sent).count(),
             snapshots,

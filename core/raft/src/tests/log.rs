@@ -1,4 +1,9 @@
 //! Log replication, commitment and recovery.
+//!
+//! Nodes are numbered from zero, and a log is written as the terms of its entries. The helpers take
+//! `inject(from, to, term, body)`, `propose(node, command)` and `entry_id(index, term)`.
+//! `Body::Appended` acknowledges an append. In an append, `prev_acked` says that the follower has
+//! already acknowledged `prev`. Probabilities are in parts per million.
 
 use super::TestPayload;
 use super::net::{TestNetwork, entry_id};
@@ -77,8 +82,9 @@ fn append_requires_matching_prev() {
         [((0, 0), true), ((1, 1), true), ((2, 2), true), ((1, 2), false), ((3, 2), false)]
     {
         let mut net = TestNetwork::from_logs(&[&[1, 2], &[], &[]], |_| {});
+        let (prev_index, prev_term) = prev;
         let body = Body::Append {
-            prev: entry_id(prev.0, prev.1),
+            prev: entry_id(prev_index, prev_term),
             entries: entries(&[2]),
             commit: Index(0),
             prev_acked: false,
@@ -140,7 +146,8 @@ fn tolerates_duplicate_and_delayed_messages() {
                     duplicates.push(envelope.clone());
                 }
                 if rng.bernoulli(800_000) {
-                    net.deliver_message(envelope.0, envelope.1, envelope.2);
+                    let (from, to, message) = envelope;
+                    net.deliver_message(from, to, message);
                 }
             }
             if rng.bernoulli(100_000) {
@@ -196,6 +203,8 @@ fn follower_commit_is_bounded_and_monotonic() {
     };
     net.inject(1, 0, 1, body);
     assert_eq!(net.commit_index(0), 2);
+    // `safe_time` bounds the staleness of follower reads. The follower takes it from a heartbeat,
+    // but only if its log has the heartbeat's committed entry.
     net.inject(1, 0, 1, Body::Heartbeat { commit: entry_id(1, 1), round: 0, timestamp: net.now });
     assert_eq!((net.commit_index(0), net.node(0).safe_time()), (2, Some(net.now)));
     // The heartbeat names an acknowledged entry that the follower's disk has lost.
@@ -502,7 +511,7 @@ fn replication_sends_each_entry_once_per_follower() {
     for number in 0..10 {
         net.delivered = 0;
         net.propose(0, number).expect("the leader should accept the request");
-        let bytes: u64 = net.in_flight.iter().map(|envelope| envelope.2.bytes()).sum();
+        let bytes: u64 = net.in_flight.iter().map(|(_, _, message)| message.bytes()).sum();
         assert_eq!(
             bytes,
             2 * (32 + 16 + 4),
@@ -552,6 +561,7 @@ fn log_handles_boundary_indexes() {
         assert_eq!(log.term(Index(index)), term.map(Term));
     }
     assert!(log.get(Index(0)).is_none() && log.get(Index(6)).is_none());
+    // The second argument of `slice` is a byte limit. Each entry takes 20 bytes.
     assert_eq!(log.slice(Index(2), 0).len(), 1, "a slice holds at least one entry");
     assert_eq!(log.slice(Index(2), 40).len(), 2);
     assert_eq!(log.slice(Index(2), 1_000).len(), 4);

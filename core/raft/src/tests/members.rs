@@ -1,4 +1,7 @@
 //! Membership changes and learners.
+//!
+//! Nodes are numbered from 0, and commands are numbers. The main `TestNetwork` calls are
+//! `propose(node, command)`, `deliver(from, to)` and `inject(from, to, term, body)`.
 
 use super::net::{TestNetwork, ids};
 use crate::membership::{MembershipChange, MembershipError};
@@ -29,6 +32,7 @@ fn add_node(net: &mut TestNetwork) -> u32 {
 fn changes_are_serial_and_need_commit_in_term() {
     let mut net = TestNetwork::new(3);
     net.expire_election_timer(0);
+    // Deliver the pre-vote and vote rounds, stopping before the new leader can commit.
     for other in [1, 2, 1, 2] {
         if net.role(0) != Role::Leader {
             net.deliver(0, other);
@@ -171,7 +175,8 @@ fn joint_change_waits_for_explicit_leave() {
         MembershipChange::Remove(NodeId(1)),
         MembershipChange::Remove(NodeId(2)),
     ];
-    net.step(0, |node, ctx| node.propose_membership_change(&changes, false, ctx))
+    let auto_leave = false;
+    net.step(0, |node, ctx| node.propose_membership_change(&changes, auto_leave, ctx))
         .expect("the leader should accept the request");
     // Node 3 is not running yet, so the incoming voters have no majority.
     net.deliver_all();
@@ -197,12 +202,14 @@ fn joint_commits_elections_and_reads_need_both_majorities() {
         .map(|node| MembershipChange::Voter(NodeId(*node)))
         .chain([1, 2].map(|node| MembershipChange::Remove(NodeId(node))))
         .collect();
-    net.step(0, |node, ctx| node.propose_membership_change(&changes, false, ctx))
+    let auto_leave = false;
+    net.step(0, |node, ctx| node.propose_membership_change(&changes, auto_leave, ctx))
         .expect("the leader should accept the request");
     for _ in 0..3 {
         net.heartbeat(0);
     }
     assert_eq!(net.commit_index(0), 2);
+    // The outgoing voters are 0, 1 and 2; the incoming ones are 0, 3, 4 and 5.
     for (unreachable, has_quorum) in
         [(&[1, 2][..], false), (&[3, 4, 5][..], false), (&[2, 5][..], true)]
     {
@@ -212,7 +219,8 @@ fn joint_commits_elections_and_reads_need_both_majorities() {
         let reads = net.nodes[0].reads.len();
         net.propose(0, 1).expect("the leader should accept the request");
         net.deliver_all();
-        net.read(0, 7, false);
+        let (read_id, use_lease) = (7, false);
+        net.read(0, read_id, use_lease);
         net.deliver_all();
         assert_eq!(net.commit_index(0) > commit, has_quorum, "{unreachable:?}");
         assert_eq!(net.nodes[0].reads.len() > reads, has_quorum, "{unreachable:?}");
@@ -237,7 +245,8 @@ fn demoted_voter_becomes_learner_after_leaving_joint() {
     let mut net = TestNetwork::new(3);
     net.elect(0);
     let changes = [MembershipChange::Learner(NodeId(2)), MembershipChange::Voter(NodeId(3))];
-    net.step(0, |node, ctx| node.propose_membership_change(&changes, false, ctx))
+    let auto_leave = false;
+    net.step(0, |node, ctx| node.propose_membership_change(&changes, auto_leave, ctx))
         .expect("the leader should accept the request");
     let members = net.node(0).members().clone();
     assert_eq!(members.learners_next, ids(&[2]));
@@ -300,7 +309,8 @@ fn learner_grants_vote_requests() {
     assert_eq!(net.node(learner).members().learners, ids(&[2]));
     net.partition(&[0], &[learner]);
     let promote = [MembershipChange::Voter(NodeId(2))];
-    net.step(0, |node, ctx| node.propose_membership_change(&promote, true, ctx))
+    let auto_leave = true;
+    net.step(0, |node, ctx| node.propose_membership_change(&promote, auto_leave, ctx))
         .expect("the leader should accept the request");
     net.deliver_all();
     net.heartbeat(0);
@@ -384,6 +394,7 @@ fn new_voters_are_promoted_after_catch_up() {
         (members.voters.clone(), members.is_joint()),
         (ids(&[0, new_nodes[0], new_nodes[1]]), false)
     );
+    // `target` holds the requested membership only while new voters catch up.
     assert_eq!((members.target.clone(), members.learners.len()), (None, 0));
     assert_eq!(members.replica_of(NodeId(new_nodes[1])), net.node(new_nodes[1]).replica());
     assert_eq!(net.nodes[4].applied.len(), 5);

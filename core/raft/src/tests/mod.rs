@@ -1,4 +1,5 @@
-//! Raft tests. Most script single messages through `net`; `simulation` uses the simulator.
+//! Raft tests. Most deliver individual messages by hand on the test network in `net`; `simulation`
+//! uses the simulator.
 
 mod data_loss;
 mod election;

@@ -15,12 +15,15 @@ pub(crate) type TestMessage = Message<TestPayload>;
 type TestEvent = RaftEvent<TestPayload>;
 type NodeContext<'a> = Context<'a, Node<TestPayload>>;
 
-/// An in-flight write (`None` for a fence) and the effects waiting for it.
+/// An in-flight write and the effects waiting for it. `None` is a fence, which writes nothing and
+/// only waits for the earlier writes.
 type PendingWrite = (Option<Write<TestPayload>>, Vec<Effect<Node<TestPayload>>>);
 
 pub(crate) struct TestNode {
+    /// `None` while the node is down.
     pub(crate) node: Option<Node<TestPayload>>,
     pub(crate) durable: Durable<TestPayload>,
+    /// The state machine: the commands applied so far, which are plain numbers.
     pub(crate) applied: Vec<u32>,
     /// Completed reads: read id and read index.
     pub(crate) reads: Vec<(u64, Result<Index, RaftError>)>,
@@ -89,6 +92,7 @@ impl TestNetwork {
             configure(&mut config);
             let mut durable = Durable::default();
             let entry = |(position, term): (usize, &u32)| {
+                // Logs that agree on an entry's term and position also get the same command.
                 Entry::new(Term(*term), EntryData::Command(*term * 100 + position as u32))
             };
             let entries: Vec<_> = terms.iter().enumerate().map(entry).collect();
@@ -234,6 +238,7 @@ impl TestNetwork {
                     break;
                 }
                 Effect::Persist(write) => write.apply(&mut self.nodes[node as usize].durable),
+                // A node learns that a write is durable through this timer, so fire it right away.
                 Effect::SetTimer { timer: timer @ Timer::Stored(_), .. } => {
                     completion = Some(timer);
                 }
@@ -291,7 +296,8 @@ impl TestNetwork {
     }
 
     pub(crate) fn read(&mut self, node: u32, read_id: u64, lease: bool) {
-        self.step(node, |node, ctx| node.read(read_id, read_id, lease, ctx));
+        let client_token = read_id;
+        self.step(node, |node, ctx| node.read(read_id, client_token, lease, ctx));
     }
 
     pub(crate) fn compact(&mut self, node: u32) {
@@ -307,15 +313,15 @@ impl TestNetwork {
 
     pub(crate) fn in_flight_between(&self, from: u32, to: u32) -> Vec<&TestMessage> {
         let matching =
-            self.in_flight.iter().filter(|envelope| (envelope.0, envelope.1) == (from, to));
-        matching.map(|envelope| &envelope.2).collect()
+            self.in_flight.iter().filter(|(sender, receiver, _)| (*sender, *receiver) == (from, to));
+        matching.map(|(_, _, message)| message).collect()
     }
 
     /// Removes the first in-flight message between two nodes.
     pub(crate) fn take_message(&mut self, from: u32, to: u32) -> Option<TestMessage> {
         let position =
-            self.in_flight.iter().position(|envelope| (envelope.0, envelope.1) == (from, to))?;
-        self.in_flight.remove(position).map(|envelope| envelope.2)
+            self.in_flight.iter().position(|(sender, receiver, _)| (*sender, *receiver) == (from, to))?;
+        self.in_flight.remove(position).map(|(_, _, message)| message)
     }
 
     /// Delivers the first message between two nodes, or drops it if the receiver is down.
@@ -351,7 +357,7 @@ impl TestNetwork {
             }
         }
         let blocked_links = self.blocked_links.clone();
-        self.in_flight.retain(|envelope| !blocked_links.contains(&(envelope.0, envelope.1)));
+        self.in_flight.retain(|(from, to, _)| !blocked_links.contains(&(*from, *to)));
     }
 
     pub(crate) fn isolate(&mut self, node: u32) {

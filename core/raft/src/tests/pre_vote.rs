@@ -1,10 +1,14 @@
 //! Pre-vote and check-quorum.
+//!
+//! Nodes are numbered from 0. The test network's helpers are called as `propose(node, payload)`,
+//! `inject(from, to, term, body)` and `take_message(from, to)`; `from_logs` takes the entry terms of
+//! each node's log. A vote request is `forced` only in a leadership transfer.
 
 use super::net::{TestNetwork, entry_id};
 use crate::{Body, Index, Role, Timer};
 use shardlab_base::{Duration, NodeId};
 
-/// A lagging node times out while isolated, then rejoins.
+/// Lagging node 2 times out while isolated, then rejoins. Also returns its term before rejoining.
 fn rejoin_after_partition(pre_vote: bool, check_quorum: bool) -> (TestNetwork, u32) {
     let mut net = TestNetwork::with_config(3, |config| {
         config.pre_vote = pre_vote;
@@ -56,7 +60,7 @@ fn pre_vote_and_check_quorum_matrix() {
             net.drop_all();
             let term = net.term(2) + u32::from(pre_vote);
             let body =
-                Body::RequestVote { pre_vote: pre_vote, last: net.last_entry(2), forced: false };
+                Body::RequestVote { pre_vote, last: net.last_entry(2), forced: false };
             net.inject(2, 1, term, body.clone());
             net.inject(2, 0, term, body);
             net.deliver_all();
@@ -98,6 +102,7 @@ fn pre_vote_is_ignored_while_leader_is_active() {
         net.take_message(1, 2).map(|it| it.body)
     };
     assert_eq!(request_pre_vote(&mut net), None, "the follower has an active leader");
+    // A leader counts as active for the minimum election timeout of 150 ms.
     net.advance_time(Duration::millis(149));
     assert_eq!(request_pre_vote(&mut net), None);
     net.advance_time(Duration::millis(1));
@@ -220,7 +225,8 @@ fn non_promotable_node_still_votes() {
     // A node with an empty membership is asked to vote.
     net.nodes[1].durable = crate::Durable::default();
     let config = crate::Config::default();
-    let non_member = net.add(7, config, crate::Durable::default());
+    let rng_stream = 7;
+    let non_member = net.add(rng_stream, config, crate::Durable::default());
     net.start(non_member);
     net.advance_time(Duration::seconds(1));
     assert!(!net.node(non_member).is_promotable());

@@ -1,4 +1,7 @@
 //! ReadIndex and lease reads.
+//!
+//! `net.read(node, read_id, ..)` starts a read. `net.nodes[node].reads` lists the completed ones as
+//! `(read id, read index)`. Index 1 is the leader's no-op, so the first proposal has index 2.
 
 use super::net::{TestNetwork, ids};
 use crate::config::RaftConfigError;
@@ -6,6 +9,8 @@ use crate::{Body, Config, Index, Node, RaftError, Role, Timer};
 use shardlab_base::{Duration, NodeId};
 
 const NOT_LEADER: Result<Index, RaftError> = Err(RaftError::NotLeader(None));
+const ALLOW_LEASE: bool = true;
+const NO_LEASE: bool = false;
 
 fn with_leader() -> TestNetwork {
     let mut net = TestNetwork::new(3);
@@ -27,13 +32,13 @@ fn with_lease() -> TestNetwork {
 #[test]
 fn read_waits_for_later_heartbeat_round() {
     let mut net = with_leader();
-    net.read(0, 7, false);
+    net.read(0, 7, NO_LEASE);
     assert_eq!(net.nodes[0].reads, [], "no follower has acknowledged the round yet");
     net.deliver_all();
     assert_eq!(net.nodes[0].reads, [(7, Ok(Index(2)))]);
     // A read that arrives during a heartbeat round waits for the next round.
     net.fire_timer(0, Timer::Heartbeat);
-    net.read(0, 8, false);
+    net.read(0, 8, NO_LEASE);
     net.deliver(0, 1);
     net.deliver(1, 0);
     assert_eq!(net.nodes[0].reads.len(), 1, "the acknowledged round started before the read");
@@ -45,7 +50,7 @@ fn read_waits_for_later_heartbeat_round() {
 fn read_requires_quorum() {
     let mut net = with_leader();
     net.isolate(0);
-    net.read(0, 7, false);
+    net.read(0, 7, NO_LEASE);
     net.deliver_all();
     net.heartbeat(0);
     assert_eq!(net.nodes[0].reads, []);
@@ -68,14 +73,14 @@ fn followers_and_learners_request_read_index() {
         .expect("the leader should accept the request");
     net.deliver_all();
     for node in [1, 2] {
-        net.read(node, 9, true);
+        net.read(node, 9, ALLOW_LEASE);
         net.deliver_all();
         assert_eq!(net.nodes[node as usize].reads, [(9, Ok(Index(3)))]);
     }
     // Without a known leader, the read fails.
     net.isolate(1);
     net.expire_election_timer(1);
-    net.read(1, 10, false);
+    net.read(1, 10, NO_LEASE);
     assert_eq!(net.nodes[1].reads.last(), Some(&(10, NOT_LEADER)));
 }
 
@@ -91,7 +96,7 @@ fn reads_wait_for_commit_in_term() {
     }
     assert_eq!(net.role(1), Role::Leader);
     net.drop_all();
-    net.read(1, 5, false);
+    net.read(1, 5, NO_LEASE);
     net.inject(2, 1, 2, Body::HeartbeatReply { round: 1 });
     assert_eq!(net.nodes[1].reads, [], "the leader has not yet committed in its term");
     net.heartbeat(1);
@@ -115,8 +120,8 @@ fn stale_replies_confirm_no_later_read() {
     net.elect(1);
     net.propose(1, 2).expect("the leader should accept the request");
     net.deliver_all();
-    net.read(0, 5, false);
-    net.read(0, 5, false);
+    net.read(0, 5, NO_LEASE);
+    net.read(0, 5, NO_LEASE);
     for _ in 0..3 {
         net.deliver_message(1, 0, stale_reply.clone());
     }
@@ -126,15 +131,15 @@ fn stale_replies_confirm_no_later_read() {
 #[test]
 fn reused_read_id_makes_two_reads() {
     let mut net = with_leader();
-    net.read(1, 5, false);
+    net.read(1, 5, NO_LEASE);
     let first = net.in_flight_between(1, 0)[0].body.clone();
-    net.read(1, 5, false);
+    net.read(1, 5, NO_LEASE);
     let second = net.in_flight_between(1, 0)[1].body.clone();
     assert_ne!(first, second, "forwarded reads should get distinct message ids");
     net.deliver_all();
     assert_eq!(net.nodes[1].reads, [(5, Ok(Index(2))), (5, Ok(Index(2)))]);
     // A reply from before the restart is ignored.
-    net.read(1, 6, false);
+    net.read(1, 6, NO_LEASE);
     net.deliver(1, 0);
     net.deliver(0, 2);
     net.deliver(2, 0);
@@ -142,7 +147,7 @@ fn reused_read_id_makes_two_reads() {
     net.restart(1);
     net.nodes[1].reads.clear();
     net.heartbeat(0);
-    net.read(1, 6, false);
+    net.read(1, 6, NO_LEASE);
     for message in reply.into_iter().chain(net.take_message(0, 1)) {
         net.deliver_message(0, 1, message);
     }
@@ -154,8 +159,9 @@ fn pending_reads_fail_on_leader_change() {
     let mut net = with_leader();
     net.isolate(0);
     for read_id in 0..50 {
-        net.read(0, read_id, false);
+        net.read(0, read_id, NO_LEASE);
     }
+    // The first check still counts replies from before the isolation.
     net.fire_timer(0, Timer::CheckQuorum);
     net.fire_timer(0, Timer::CheckQuorum);
     assert_eq!(net.role(0), Role::Follower);
@@ -164,7 +170,7 @@ fn pending_reads_fail_on_leader_change() {
     assert_eq!(net.node(0).reads.pending_count(), 0);
     // Reads forwarded to a deposed leader fail too.
     let mut net = with_leader();
-    net.read(1, 3, false);
+    net.read(1, 3, NO_LEASE);
     net.drop_all();
     net.elect(2);
     assert_eq!(net.nodes[1].reads, [(3, NOT_LEADER)]);
@@ -179,7 +185,7 @@ fn pending_reads_fail_on_leader_change() {
 fn forwarded_reads_are_bounded() {
     let mut net = with_leader();
     for read_id in 0..3_000 {
-        net.read(1, read_id, false);
+        net.read(1, read_id, NO_LEASE);
     }
     assert!(net.node(1).reads.pending_count() <= 1_024);
     assert_eq!(net.nodes[1].reads.len(), 3_000 - 1_024, "the oldest reads should fail");
@@ -193,6 +199,7 @@ fn lease_requires_check_quorum_and_margin() {
         validate(false, Some(Duration::millis(100))),
         Err(RaftConfigError::LeaseWithoutCheckQuorum)
     );
+    // A lease must be shorter than the minimum election timeout, 150 ms by default.
     assert_eq!(validate(true, Some(Duration::millis(150))), Err(RaftConfigError::LeaseTooLong));
     assert_eq!(validate(true, Some(Duration::millis(149))), Ok(()));
     assert_eq!(validate(false, None), Ok(()));
@@ -201,14 +208,14 @@ fn lease_requires_check_quorum_and_margin() {
 #[test]
 fn lease_serves_reads_until_expiry() {
     let mut net = with_lease();
-    net.read(0, 1, true);
+    net.read(0, 1, ALLOW_LEASE);
     assert_eq!(net.nodes[0].reads, [(1, Ok(Index(2)))], "a lease read should need no messages");
     net.advance_time(Duration::millis(99));
-    net.read(0, 2, true);
+    net.read(0, 2, ALLOW_LEASE);
     assert_eq!(net.nodes[0].reads.len(), 2);
     net.advance_time(Duration::millis(1));
     net.isolate(0);
-    net.read(0, 3, true);
+    net.read(0, 3, ALLOW_LEASE);
     net.deliver_all();
     assert_eq!(net.nodes[0].reads.len(), 2, "an expired lease requires a heartbeat round");
 }
@@ -246,7 +253,7 @@ fn timeout_now_revokes_lease() {
     assert_eq!(net.role(1), Role::Leader);
     net.propose(1, 9).expect("the leader should accept the request");
     net.deliver_all();
-    net.read(0, 4, true);
+    net.read(0, 4, ALLOW_LEASE);
     assert_eq!(net.nodes[0].reads, []);
 }
 
@@ -261,7 +268,7 @@ fn restarted_node_honors_lease() {
     net.step(1, Node::campaign);
     net.deliver_all();
     assert_eq!(net.role(1), Role::Follower, "a node must not vote for itself during the lease");
-    net.read(0, 1, true);
+    net.read(0, 1, ALLOW_LEASE);
     assert_eq!(
         net.nodes[0].reads,
         [(1, Ok(Index(2)))],
@@ -270,7 +277,7 @@ fn restarted_node_honors_lease() {
     net.drop_all();
     net.advance_time(Duration::millis(101));
     net.elect(1);
-    net.read(0, 2, true);
+    net.read(0, 2, ALLOW_LEASE);
     assert_eq!(net.nodes[0].reads.len(), 1, "the lease should have expired");
 }
 
@@ -283,7 +290,7 @@ fn smaller_quorum_completes_reads() {
         .expect("the leader should accept the request");
     net.deliver_all();
     net.partition(&[0], &[1]);
-    net.read(0, 5, false);
+    net.read(0, 5, NO_LEASE);
     net.deliver_all();
     assert_eq!(net.nodes[0].reads, []);
     // Node 1's removal makes the leader its own majority.

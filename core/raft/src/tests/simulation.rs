@@ -66,6 +66,7 @@ fn proposals_commit_everywhere() {
     run(&mut world, Duration::seconds(1), &mut events);
     for node in (0..5).map(NodeId) {
         let machine = world.machine(node).expect("the node should be running");
+        // 100 proposals and the leader's no-op.
         assert_eq!(machine.applied().0, 101);
         assert_eq!(world.durable(node).expect("the node should have a disk").log.len(), 101);
     }
@@ -92,6 +93,7 @@ fn crashed_leader_is_replaced_and_catches_up() {
         assert_eq!(leaders(&world), [new_leader], "a restarted node should not disrupt the leader");
         let (restarted, leader) = (world.machine(old_leader), world.machine(new_leader));
         assert_eq!(restarted.map(Node::applied), leader.map(Node::applied));
+        // 51 proposals and one no-op from each of the two leaders.
         assert_eq!(leader.map(|raft| raft.applied().0), Some(53));
     }
 }
@@ -285,7 +287,7 @@ fn message_counts_are_bounded() {
     run(&mut world, Duration::millis(50), &mut events);
     let entries = world.machine(leader).map(|it| it.commit().0);
     assert_eq!(entries, Some(11), "ten commands and the leader's no-op");
-    // Exclude replies and periodic heartbeats.
+    // Exclude replies and periodic heartbeats. A heartbeat of round 0 only announces a commit.
     let requests = |event: &&Event<Node<TestPayload>>| match &event.kind {
         SimEventKind::Sent { message, .. } => matches!(
             message.body,
@@ -294,6 +296,7 @@ fn message_counts_are_bounded() {
         _ => false,
     };
     let requests = events.iter().filter(requests).count();
+    // Per node, allow one request for each of the 11 entries and three to spare.
     assert!(requests <= 3 * (10 + 1 + 3), "{requests} requests for ten entries");
 }
 

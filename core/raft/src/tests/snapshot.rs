@@ -1,4 +1,7 @@
 //! Snapshot transfer.
+//!
+//! The helpers take `entry_id(index, term)` and `net.inject(from, to, term, body)`. `from_logs`
+//! takes the terms of each node's entries.
 
 use super::TestPayload;
 use super::net::{TestNetwork, entry_id, ids};
@@ -8,7 +11,8 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::Duration;
 
-/// Node 2 lacks entries that the others have compacted.
+/// Node 2 lacks entries that the others have compacted. Node 0 leads, and its snapshot ends at
+/// index 11: one no-op and ten proposals.
 fn with_lagging_follower() -> TestNetwork {
     let mut net = TestNetwork::with_config(3, |config| {
         config.retained_entries = 0;
@@ -39,8 +43,10 @@ fn start_transfer(net: &mut TestNetwork) {
     }
 }
 
+/// Whether node 0 is sending a snapshot to node 2, the second of its followers.
 fn is_sending_snapshot(net: &TestNetwork) -> bool {
-    matches!(net.node(0).progress()[1].1.state, ProgressState::Snapshot { .. })
+    let (_, progress) = &net.node(0).progress()[1];
+    matches!(progress.state, ProgressState::Snapshot { .. })
 }
 
 fn count_events(net: &TestNetwork, predicate: impl Fn(&RaftEvent<TestPayload>) -> bool) -> usize {
@@ -74,6 +80,7 @@ fn active_transfer_delays_compaction() {
     let mut net = with_lagging_follower();
     assert!(!net.node(0).is_log_needed(net.now));
     start_transfer(&mut net);
+    // The leader retains its log for the follower until that has been silent for too long.
     assert!(net.node(0).is_log_needed(net.now + Duration::seconds(1)));
     assert!(!net.node(0).is_log_needed(net.now + Duration::seconds(4)));
     net.deliver_all();
@@ -103,6 +110,7 @@ fn tolerates_duplicate_and_reordered_chunks() {
     while let Some((from, to, message)) = net.in_flight.pop_front() {
         if matches!(message.body, Body::InstallSnapshot { .. } | Body::SnapshotAck { .. }) {
             duplicates.push((from, to, message.clone()));
+            // Each duplicate may provoke more messages, so their number is capped.
             if duplicates.len() < 40 {
                 net.deliver_message(from, to, message.clone());
             }
@@ -171,14 +179,14 @@ fn interrupted_snapshot_does_not_block_campaign() {
 fn late_duplicate_chunk_does_not_stall_transfer() {
     let mut net = with_lagging_follower();
     start_transfer(&mut net);
-    let first_chunk = net.in_flight.front().cloned().expect("the first chunk should be in flight");
+    let (from, to, first_chunk) = net.in_flight.front().cloned().expect("the first chunk should be in flight");
     for _ in 0..2 {
         net.deliver(0, 2);
         net.deliver(2, 0);
     }
     net.drop_all();
     net.restart(2);
-    net.deliver_message(first_chunk.0, first_chunk.1, first_chunk.2);
+    net.deliver_message(from, to, first_chunk);
     net.drop_all();
     for _ in 0..3 {
         net.advance_time(Duration::millis(200));

@@ -1,4 +1,7 @@
 //! Leadership transfer.
+//!
+//! `TimeoutNow` tells the target to start an election at once. `net.inject(from, to, term, body)`
+//! delivers a hand-made message.
 
 use super::net::{TestNetwork, ids};
 use crate::{Body, Index, RaftError, RaftEvent, Role, Timer};
@@ -126,8 +129,8 @@ fn higher_term_aborts_transfer() {
 
 #[test]
 fn removing_target_aborts_transfer() {
-    // The membership change precedes the transfer.
     for learners in [&[][..], &[2][..]] {
+        // A target that was already removed, or demoted to a learner, is rejected.
         let mut net = with_leader(3);
         net.isolate(2);
         let changed = net.step(0, |node, ctx| node.reconfigure(&ids(&[0, 1]), &ids(learners), ctx));
@@ -183,5 +186,6 @@ fn new_leader_commits_pending_entries() {
     for node in 0..3 {
         assert_eq!(net.nodes[node].applied, [1, 2]);
     }
+    // Two proposals, plus one no-op from each leader.
     assert_eq!(net.commit_index(2), Index(4).0);
 }

@@ -14,7 +14,7 @@ type Counter = fn(&Outcome) -> u32;
 
 #[test]
 fn safe_and_live_under_random_faults() {
-    // Runs are cheap, and the rarest faults need this many seeds to occur.
+    // The quick tier runs 100 of the 200 seeds, because the rarest faults need that many to occur.
     let seeds = scale::seeds(100, 0..=199);
     let runs = scale::par_map(&seeds, |&seed| {
         (seed, SwarmRun::new(seed, Bugs::default()).run_with_faults(FAULTS_PER_RUN))
@@ -33,6 +33,7 @@ fn safe_and_live_under_random_faults() {
         reports.join("\n")
     );
     if scale::is_replay() {
+        // A single replayed seed cannot meet the coverage checks below.
         return;
     }
     // Every coverage counter must be hit in some run.
@@ -93,7 +94,7 @@ const SHALLOW_BUGS: [Bug; 8] = [
     Bug::EarlyRead,
     Bug::TruncateMatching,
     Bug::ForgetMembers,
-    Bug::OneStep,
+    Bug::OneStep, // Changes the membership without joint consensus.
     Bug::StaleAppend,
     Bug::LearnerCounts,
 ];

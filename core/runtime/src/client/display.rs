@@ -9,8 +9,8 @@ use shardlab_base::number::pluralize;
 use shardlab_storage::Value;
 
 #[must_use]
-pub fn format_reply(format_reply: &Reply) -> String {
-    match format_reply {
+pub fn format_reply(reply: &Reply) -> String {
+    match reply {
         Reply::Accepted => String::from("accepted"),
         Reply::Completed(outcome) => format_outcome(outcome),
     }
@@ -92,7 +92,7 @@ pub fn describe_event(event: &ClientEvent) -> EventDescription {
     EventDescription::new(lane, kind, text)
 }
 
-/// The `when` trigger that a client event fires.
+/// The keyword by which a scenario's `when` statement waits for this event, and the node concerned.
 #[must_use]
 pub fn trigger(event: &ClientEvent, node: NodeId) -> Option<(&'static str, NodeId)> {
     match event {

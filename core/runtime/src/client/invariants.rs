@@ -1,4 +1,7 @@
 //! Invariants shared by all key-value stores.
+//!
+//! `common.ledger` tracks which nodes hold each acknowledged key. A *rejected* operation is one
+//! that its client dropped before starting it.
 
 use super::metrics::{ClientMetrics, NO_CHECKED_READS};
 use crate::metric::CommonMetrics;

@@ -54,31 +54,31 @@ pub const METRICS: &[KeywordDoc] = &[
 /// Metrics that summaries omit while they are zero.
 pub const HIDDEN_IF_ZERO: &[&str] = &["shed-operations"];
 
-/// Reference descriptions of percentiles, which state the histogram's error bound.
+/// Longer descriptions of percentiles for the language reference, with the histogram's error bound.
 pub const PERCENTILES: &[KeywordDoc] = &[
-    ("p50", "median operation latency; histogram estimate, up to 3.1 % too high"),
-    ("p99", "99th percentile of operation latency; histogram estimate, up to 3.1 % too high"),
-    ("p999", "99.9th percentile of operation latency; histogram estimate, up to 3.1 % too high"),
+    ("p50", "median operation latency; histogram estimate, up to 3.1% too high"),
+    ("p99", "99th percentile of operation latency; histogram estimate, up to 3.1% too high"),
+    ("p999", "99.9th percentile of operation latency; histogram estimate, up to 3.1% too high"),
     (
         "read-p50",
         "median read latency, excluding time in the client's queue; histogram estimate, up to \
-         3.1 % too high",
+         3.1% too high",
     ),
-    ("read-p99", "99th percentile of read latency; histogram estimate, up to 3.1 % too high"),
-    ("read-p999", "99.9th percentile of read latency; histogram estimate, up to 3.1 % too high"),
+    ("read-p99", "99th percentile of read latency; histogram estimate, up to 3.1% too high"),
+    ("read-p999", "99.9th percentile of read latency; histogram estimate, up to 3.1% too high"),
     (
         "staleness-p50",
-        "median read staleness; zero means fresh; histogram estimate, up to 3.1 % too high",
+        "median read staleness; zero means fresh; histogram estimate, up to 3.1% too high",
     ),
     (
         "staleness-p99",
-        "99th percentile of read staleness; histogram estimate, up to 3.1 % too high",
+        "99th percentile of read staleness; histogram estimate, up to 3.1% too high",
     ),
     (
         "staleness-p999",
-        "99.9th percentile of read staleness; histogram estimate, up to 3.1 % too high",
+        "99.9th percentile of read staleness; histogram estimate, up to 3.1% too high",
     ),
-    ("staleness-max", "maximum read staleness; histogram estimate, up to 3.1 % too high"),
+    ("staleness-max", "maximum read staleness; histogram estimate, up to 3.1% too high"),
 ];
 
 pub const DURATION_METRICS: &[&str] = &[

@@ -3,6 +3,9 @@
 //! An operation is queued until an in-flight slot is free, then sent until it is answered or
 //! reaches its deadline. Its ID stays the same across retries. At the deadline its outcome is
 //! indeterminate: it may have taken effect, or may still do so.
+//!
+//! The `Router` supplies the protocol-specific part: where to send an operation and how to
+//! interpret the response.
 
 use super::router::{
     ClientCommand, ClientTimer, Config, MessageOf, ResponseAction, Router, RouterContext,
@@ -21,6 +24,7 @@ pub struct InFlightOp<R: Router> {
     pub ops: R::Ops,
     pub route_state: R::RouteState,
     started_at: Time,
+    /// The external request to reply to; `None` for an operation that the workload generated.
     request_id: Option<RequestId>,
     /// The write of a read-modify-write, issued when the read completes.
     follow_up: Option<Box<Op>>,
@@ -40,6 +44,7 @@ impl<R: Router> InFlightOp<R> {
 #[derive(Clone, Debug)]
 struct QueuedOp<R: Router> {
     ops: R::Ops,
+    /// A per-operation override, such as a read mode.
     mode: Option<R::Mode>,
     request_id: Option<RequestId>,
     queued_at: Time,
@@ -83,7 +88,7 @@ impl<R: Router> Client<R> {
         self.in_flight.len() + self.queue.len()
     }
 
-    /// Queued operations are not yet visible in the trace.
+    /// Number of individual operations in the queue. They are not yet visible in the trace.
     #[must_use]
     pub fn queued_count(&self) -> u64 {
         self.queue.iter().map(|queued| queued.ops.as_ref().len() as u64).sum()
@@ -93,6 +98,7 @@ impl<R: Router> Client<R> {
         match input {
             Input::Message { from, message } => self.handle_message(from, message, ctx),
             Input::Timer(timer) if R::RESEND_TIMER.as_ref() == Some(&timer) => {
+                // A router with a resend timer has at most one operation in flight.
                 let first = self.in_flight.keys().next().copied();
                 if let Some(op_id) = first {
                     self.send(op_id, ctx);
@@ -146,6 +152,7 @@ impl<R: Router> Client<R> {
         let kind = R::supported_kind(workload.sample_kind(ctx.rng));
         let write_pattern =
             if kind == OpKind::Put { workload.write_pattern } else { WritePattern::Blind };
+        // `client_slot` is this client's index and the number of clients that share the workload.
         let key_number = match write_pattern {
             WritePattern::Inserts => {
                 workload.keys.insert_key_number(self.write_count, workload.client_slot)
@@ -213,6 +220,7 @@ impl<R: Router> Client<R> {
         let mut next_id = op_id;
         for batch_op in ops.as_ref() {
             let Op { kind, key, value, expected } = batch_op.clone();
+            // A historical read targets a past timestamp.
             let is_historical = kind.is_read() && self.router.is_historical(mode.as_ref());
             let invocation =
                 Invocation { op: next_id, kind, key, value, expected, queue_time, is_historical };
@@ -261,6 +269,8 @@ impl<R: Router> Client<R> {
         }
     }
 
+    /// Resends after `delay`. Without a resend timer, the timeout timer serves instead, and the
+    /// resend counts as a retry.
     fn back_off(&mut self, op_id: u32, delay: Duration, ctx: &mut RouterContext<'_, R>) {
         match R::RESEND_TIMER {
             None => ctx.set_timer(ClientTimer::Timeout(op_id).into(), delay),
@@ -298,6 +308,7 @@ impl<R: Router> Client<R> {
         self.complete(op_id, None, ctx);
     }
 
+    /// `outcomes` is `None` if the client gave up, which makes every outcome unknown.
     fn complete(
         &mut self,
         op_id: u32,

@@ -1,4 +1,7 @@
 //! Client metrics: operation counts, latency and staleness.
+//!
+//! Reads are checked against `common.ledger`, which records each key's newest acknowledged write.
+//! A `seq` is the sequence number of a trace event.
 
 use super::pending_deletes::PendingDeletes;
 use super::{ClientEvent, Invocation, OpKind, Outcome, ScanRows};
@@ -16,6 +19,7 @@ struct PendingOp {
     queue_time: Duration,
     kind: OpKind,
     is_delete: bool,
+    /// The operation reads at a past timestamp, and so may miss newer writes.
     is_historical: bool,
     key: Key,
     /// The key's newest acknowledged write when the operation started.
@@ -134,7 +138,8 @@ impl ClientMetrics {
         self.pending.retain(|(node, _), pending| {
             let is_removed = *node == client;
             if is_removed && pending.is_delete {
-                pending_deletes.end(&pending.key, true);
+                let is_indeterminate = true;
+                pending_deletes.end(&pending.key, is_indeterminate);
             }
             !is_removed
         });
@@ -150,8 +155,8 @@ impl ClientMetrics {
         let pending = self.pending.remove(&(node, op_id))?;
         let latency = now.since(pending.started_at) + pending.queue_time;
         if pending.is_delete {
-            self.pending_deletes
-                .end(&pending.key, matches!(outcome, Outcome::Unknown | Outcome::Committed));
+            let is_indeterminate = matches!(outcome, Outcome::Unknown | Outcome::Committed);
+            self.pending_deletes.end(&pending.key, is_indeterminate);
         }
         let mut missed_write_at = None;
         let is_read_result = matches!(outcome, Outcome::Found(_) | Outcome::Absent);
@@ -299,6 +304,7 @@ impl ClientMetrics {
         let (mut count, mut previous_client) = (0, None);
         for ((client, _), pending) in self.pending.iter() {
             if now.since(pending.started_at) + pending.queue_time > timeout {
+                // A client's operations are adjacent in the map, and its queue counts only once.
                 count += 1 + if previous_client.replace(client) == Some(client) {
                     0
                 } else {

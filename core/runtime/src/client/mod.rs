@@ -54,6 +54,7 @@ pub enum ClientEvent {
     },
 }
 
+// `tagged!` implements `Hash` with fixed variant tags, which keeps trace hashes stable.
 tagged!(ClientEvent {
     0 Invoked(payload),
     1 Completed { op, outcome },
@@ -88,7 +89,7 @@ impl Hash for Invocation {
     }
 }
 
-/// A trace event of either the shared client or a lab.
+/// A trace event of either the shared client or a lab (the simulated system under test).
 #[derive(Clone, Debug)]
 pub enum NodeEvent<N> {
     Client(ClientEvent),
@@ -110,7 +111,7 @@ impl<N: Hash> Hash for NodeEvent<N> {
     }
 }
 
-/// A node's reply to a scenario request.
+/// A node's reply to a request injected by a scenario statement.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Reply {
     /// The request was received; its effects appear in the trace.

@@ -74,6 +74,7 @@ impl Op {
     #[must_use]
     pub fn bytes(&self) -> u64 {
         let values = self.value.iter().chain(&self.expected);
-        8 + self.key.text().len() as u64 + values.map(Value::bytes).sum::<u64>()
+        const HEADER_BYTES: u64 = 8;
+        HEADER_BYTES + self.key.text().len() as u64 + values.map(Value::bytes).sum::<u64>()
     }
 }

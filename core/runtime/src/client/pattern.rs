@@ -67,6 +67,7 @@ impl KeyPattern {
         }
         let use_table = key_count >= MIN_KEYS_FOR_TABLE
             && segments.iter().any(|segment| matches!(segment, Segment::Tenant));
+        // `exp2` and `ONE` are Q32.32 fixed point, so `>> 32` takes the integer part.
         let first_tenant_of =
             |bucket: u64| (exp2((bucket * (ONE / BUCKETS_PER_DOUBLING)) as i64) >> 32) as u16;
         let buckets =
@@ -78,6 +79,7 @@ impl KeyPattern {
 
     /// Appends the key to `text` as UTF-8.
     pub fn write(&self, number: u64, text: &mut Vec<u8>) {
+        // The constant is SplitMix64's increment.
         let hash = mix(number.wrapping_add(0x9e37_79b9_7f4a_7c15));
         let name = |shift: u32| NAMES[(hash >> shift & 15) as usize];
         for segment in &self.segments {

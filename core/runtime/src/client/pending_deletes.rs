@@ -1,7 +1,7 @@
 //! Tracks unacknowledged deletes, to decide whether a read may find a key absent.
 //!
 //! An absent result carries no version. It is correct if it can be explained by a sufficiently
-//! recent acknowledged delete (tracked in `metric`), or by a delete that is in flight or
+//! recent acknowledged delete (tracked in `crate::metric`), or by a delete that is in flight or
 //! indeterminate (tracked here).
 
 use shardlab_storage::{CowMap, Key, Keyed};

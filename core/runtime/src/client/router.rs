@@ -67,14 +67,17 @@ pub trait Router: Clone + Debug + Sized {
     const MAX_IN_FLIGHT: usize;
     /// Operations beyond this queue length are rejected.
     const MAX_QUEUED: usize;
-    /// Timer for a resend after backoff that does not count as a retry. Requires `MAX_IN_FLIGHT ==
-    /// 1`. Without it, backoff is a shortened timeout.
+    /// The timer that resends an operation after a backoff, without counting a retry. Requires
+    /// `MAX_IN_FLIGHT == 1`. If `None`, the client backs off by setting the operation's timeout to
+    /// the delay, so the resend counts as a retry.
     const RESEND_TIMER: Option<TimerOf<Self>> = None;
     /// Whether completion is traced before the reply is sent. Affects only the trace hash.
     const TRACE_BEFORE_REPLY: bool = false;
 
     /// Returns the router and the ID that precedes the first operation's.
     fn boot(config: &Rc<Config<Self::Config>>, ctx: &mut RouterContext<'_, Self>) -> (Self, u32);
+
+    /// Extracts the client's timer from the lab's timer type; `None` for any other timer.
 
     fn client_timer(timer: TimerOf<Self>) -> Option<ClientTimer>;
 
@@ -157,6 +160,8 @@ pub trait Router: Clone + Debug + Sized {
     fn should_abandon(&self, _operation: &InFlightOp<Self>, _now: Time) -> bool {
         false
     }
+
+    /// Called when the client abandons an operation or runs out of time to retry it.
 
     fn give_up(&mut self, _op_id: u32, _ctx: &mut RouterContext<'_, Self>) {}
 

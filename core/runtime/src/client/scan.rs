@@ -43,6 +43,7 @@ impl ScanRows {
         Rc::new(Self { from: from.clone(), items, next, partitions, digest })
     }
 
+    /// Simulated wire size: an 8-byte header, 2 bytes per partition, and the items.
     #[must_use]
     pub fn bytes(&self) -> u64 {
         8 + 2 * self.partitions.len() as u64 + self.items.iter().map(Item::bytes).sum::<u64>()

@@ -1,4 +1,7 @@
 //! Tests the client against a scripted store.
+//!
+//! In the expected effects, the number after `reply` is the caller's request ID, the number after
+//! `to` is a node, and the other unitless numbers are operation IDs.
 
 use super::router::{ClientCommand, ClientTimer, Config, ResponseAction, Router};
 use super::{Client, ClientEvent, InFlightOp, NodeEvent, Op, OpKind, Outcome, Reply};
@@ -176,7 +179,8 @@ struct Harness<const SERIAL: bool> {
 
 impl<const SERIAL: bool> Harness<SERIAL> {
     fn new() -> Self {
-        let config = Rc::new(Config::new((Duration::millis(100), Duration::millis(250)), ()));
+        let (timeout, deadline) = (Duration::millis(100), Duration::millis(250));
+        let config = Rc::new(Config::new((timeout, deadline), ()));
         let mut rng = Rng::derive(1, 1);
         let mut effects = Vec::new();
         let mut ctx = Context::new(NodeId(0), Time::ZERO, &mut rng, &mut effects);

@@ -50,7 +50,8 @@ impl ValueCache {
             return Op { kind, key, value: None, expected: None };
         }
         *write_count += 1;
-        let unique_id = format!("{}.{write_count}", workload.client_slot.0 + 1);
+        let (client_index, _) = workload.client_slot;
+        let unique_id = format!("{}.{write_count}", client_index + 1);
         let (value, expected) = match kind {
             OpKind::Get | OpKind::Scan(_) | OpKind::Delete => (None, None),
             OpKind::Put if workload.has_explicit_size => {
@@ -73,6 +74,7 @@ impl ValueCache {
             OpKind::Append => {
                 let bytes =
                     if workload.has_explicit_size { workload.value_bytes as usize } else { 0 };
+                // One byte is reserved for the space that separates appended IDs.
                 let unique_id =
                     padded(&unique_id, bytes.min(MAX_APPEND_BYTES + 1).saturating_sub(1));
                 (Some(Value::Text(format!("{unique_id} ").into())), None)
@@ -131,6 +133,7 @@ mod tests {
         };
         let mut rng = Rng::derive(1, 1);
         let mut cache = ValueCache::default();
+        // The IDs are then 1.9, 1.10 and 1.11, which differ in length.
         let mut write_count = 8;
         [(); 3].map(|()| {
             let op =

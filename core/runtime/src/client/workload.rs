@@ -50,14 +50,16 @@ const MAX_SCAN_LENGTH: u64 = 100;
 
 #[derive(Clone, Debug)]
 pub struct KeyGenerator {
+    /// A template such as `user:{n}`, which turns a key number into a key.
     pub pattern: Rc<str>,
     /// Size of the initial key space; inserted keys are numbered from here.
     pub count: u32,
     pub distribution: KeyDistribution,
     cumulative_weights: Rc<Vec<u64>>,
     parsed_pattern: Rc<KeyPattern>,
-    /// Explicit keys, where duplicates raise a key's frequency, and their precomputed hash.
-    explicit_keys: (Rc<[Key]>, u64),
+    /// Keys given as a list. Duplicates raise a key's frequency.
+    explicit_keys: Rc<[Key]>,
+    explicit_keys_hash: u64,
     /// The pattern's first keys, shared with the store. Only speeds up creation and comparison.
     interned: Rc<[Key]>,
 }
@@ -91,7 +93,7 @@ tagged!(KeyDistribution {
 /// Higher ranks are approximated by buckets of nearly equal weight.
 const EXACT_ZIPF_RANKS: u32 = 100_000;
 
-/// Length of the bucket that begins after rank `start`.
+/// Length of the bucket that begins after rank `start`: 1 % of `start`, up to the last rank.
 fn bucket_len(start: u32, count: u32) -> u32 {
     (start / 100).min(count - start)
 }
@@ -126,7 +128,8 @@ impl KeyGenerator {
             distribution,
             cumulative_weights: Rc::new(cumulative_weights),
             parsed_pattern: Rc::new(KeyPattern::new(pattern, 1)),
-            explicit_keys: (Rc::default(), 0),
+            explicit_keys: Rc::default(),
+            explicit_keys_hash: 0,
             interned: Rc::default(),
         }
     }
@@ -136,7 +139,7 @@ impl KeyGenerator {
     pub fn from_list(keys: Vec<Key>, pattern: &str, distribution: KeyDistribution) -> Self {
         let count = u32::try_from(keys.len()).unwrap_or(u32::MAX);
         let hash = StableHasher::of(&keys);
-        Self { explicit_keys: (keys.into(), hash), ..Self::new(pattern, count, distribution) }
+        Self { explicit_keys: keys.into(), explicit_keys_hash: hash, ..Self::new(pattern, count, distribution) }
     }
 
     /// Reuses the allocations of the longest prefix of `keys` that matches the pattern.
@@ -152,7 +155,7 @@ impl KeyGenerator {
     pub fn key(&self, number: u64) -> Key {
         let index = usize::try_from(number).ok();
         let known =
-            index.and_then(|i| self.explicit_keys.0.get(i).or_else(|| self.interned.get(i)));
+            index.and_then(|i| self.explicit_keys.get(i).or_else(|| self.interned.get(i)));
         known.cloned().unwrap_or_else(|| Key::new(&self.parsed_pattern.text(number)))
     }
 
@@ -218,8 +221,8 @@ impl Hash for KeyGenerator {
     fn hash<H: Hasher>(&self, state: &mut H) {
         (&*self.pattern, self.count, self.distribution).hash(state);
         // An empty list is skipped to keep existing trace hashes stable.
-        if !self.explicit_keys.0.is_empty() {
-            self.explicit_keys.1.hash(state);
+        if !self.explicit_keys.is_empty() {
+            self.explicit_keys_hash.hash(state);
         }
     }
 }
@@ -228,7 +231,7 @@ impl PartialEq for KeyGenerator {
     fn eq(&self, other: &Self) -> bool {
         (&self.pattern, self.count, self.distribution)
             == (&other.pattern, other.count, other.distribution)
-            && self.explicit_keys.1 == other.explicit_keys.1
+            && self.explicit_keys_hash == other.explicit_keys_hash
     }
 }
 impl Eq for KeyGenerator {}
@@ -259,6 +262,7 @@ impl Hash for Workload {
             (scan_ppm, write_pattern).hash(state);
         }
         if *closed_loop {
+            // The extra byte distinguishes this flag from `has_explicit_size`.
             (closed_loop, 0_u8).hash(state);
         }
     }
@@ -295,7 +299,7 @@ impl Workload {
 
     /// Samples an exponentially distributed interval.
     pub fn sample_interval(&self, rng: &mut Rng) -> Duration {
-        // The factor is in 32.32 fixed point. The upper bound keeps later additions from overflowing.
+        // The factor is in 32.32 fixed point. The upper bound prevents overflow in later sums.
         let factor = exponential(rng.next_u64());
         Duration(((u128::from(self.mean_interval.0) * u128::from(factor)) >> 32).clamp(1, 1 << 50)
             as u64)

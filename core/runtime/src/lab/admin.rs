@@ -9,7 +9,7 @@ use shardlab_base::NodeId;
 pub enum AdminCommand {
     /// Decommissions the node.
     Leave,
-    /// Sets the weight, in hundredths.
+    /// Sets the node's placement weight, in hundredths.
     Weight(u32),
     /// Replaces the workload; `None` stops it.
     SetWorkload(Option<Rc<Workload>>),

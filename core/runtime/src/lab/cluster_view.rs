@@ -1,4 +1,4 @@
-//! Typed, read-only access to a cluster, for monitors and view models.
+//! Typed, read-only access to a cluster, for invariant monitors and view models.
 
 use super::metrics::ClusterMetrics;
 use super::{ClusterSpec, Lab, Message, Process};
@@ -68,7 +68,7 @@ impl<'w, L: Lab> ClusterView<'w, L> {
         self.nodes.get(node).is_some_and(|entry| entry.cluster == self.cluster_index)
     }
 
-    /// Returns `None` if the node is down.
+    /// The node's running state machine, which is the lab type itself; `None` if the node is down.
     #[must_use]
     pub fn machine(&self, node: NodeId) -> Option<&'w L> {
         self.world.machine(node)?.get::<L>()

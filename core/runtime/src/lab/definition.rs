@@ -1,4 +1,7 @@
 //! The traits that a lab crate implements.
+//!
+//! Lowercase words such as `when`, `expect`, `load` and `traffic` are scenario keywords. A nemesis
+//! injects random faults, as in Jepsen.
 
 use super::{
     CheckInput, ClusterSyntax, ClusterView, CommandHooks, EventMeta, InspectionHooks, MetricHooks,
@@ -147,13 +150,14 @@ pub struct LabInfo {
     pub plural: &'static str,
     /// Limit per scenario.
     pub max_clusters: usize,
-    /// The alternative to suggest when `traffic` does not apply.
+    /// The alternative to suggest when a scenario uses `traffic` and the lab does not support it.
     pub traffic_hint: Option<&'static str>,
-    /// `load` applies.
+    /// The `load` statement can fill a cluster with keys.
     pub holds_keys: bool,
-    /// `traffic` and client operations apply.
+    /// Clusters accept generated `traffic` and scripted client operations.
     pub has_clients: bool,
-    /// Nodes are simulated, as opposed to being only names in a placement analysis.
+    /// Nodes are simulated. If false, they are only names to which a placement strategy assigns
+    /// keys.
     pub has_machines: bool,
     /// All keys are placed before the run starts.
     pub is_precomputed: bool,
@@ -203,7 +207,7 @@ impl LabInfo {
         has_heavy_events: false,
     };
 
-    /// The keyword by which messages refer to the lab.
+    /// The keyword by which diagnostics refer to the lab.
     #[must_use]
     pub fn keyword(&self) -> &'static str {
         self.statements.first().map_or("", |(name, _)| name)

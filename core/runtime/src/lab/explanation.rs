@@ -15,6 +15,6 @@ pub struct TraceView<'t> {
 pub struct ExplanationStep {
     /// Sequence number of the event.
     pub seq: u32,
-    /// A phrase that follows the node's name.
+    /// Displayed after the name of the event's node, as in "n1 applies the write".
     pub text: String,
 }

@@ -1,5 +1,9 @@
 //! The traits that a lab's cluster specification implements in addition to [`Setup`], one per
 //! responsibility. Only [`ClusterSyntax::parse`] has no default.
+//!
+//! A lab is one simulated system, such as Raft, and a cluster statement is the scenario line that
+//! declares an instance of it. An operation mode is a per-operation choice, such as `by lease`.
+//! `Built` is the cluster's state outside its nodes.
 
 use super::{
     AdminCommand, ClientOperation, ClusterView, CommandGoal, CommonConfig, ExplanationStep,
@@ -91,8 +95,8 @@ pub trait CommandHooks: Setup {
         None
     }
 
-    /// The session that runs the command, as in `t1: commit`. Such a command is a step: by default
-    /// it runs one second after the previous step.
+    /// The client session that runs the command, such as `t1` in `t1: commit`. By default, a
+    /// command with a session runs one second after the previous such command.
     fn session(_command: &Self::Command) -> Option<&str> {
         None
     }
@@ -110,8 +114,8 @@ pub trait CommandHooks: Setup {
     }
 
     /// Whether the command restores (`true`) or changes (`false`) the initial state; `None` if
-    /// neither. Lets the shrinker keep a change with its reversal. The callback resolves a name to
-    /// short node names.
+    /// neither. Lets the scenario minimizer keep a change together with its reversal. The callback
+    /// expands a name to node names without the cluster prefix.
     fn restores_initial_state(
         _command: &Self::Command,
         _common: &CommonConfig,
@@ -174,8 +178,8 @@ pub trait InspectionHooks: Setup {
         None
     }
 
-    /// The reason why a goal is still pending; `None` if it was reached, was refused or does not
-    /// apply.
+    /// The reason why a command's intended result, such as a node having joined, is still pending;
+    /// `None` if it was reached, was refused or does not apply.
     fn pending_reason(
         _cluster: ClusterView<'_, Self::Process>,
         _built: &Self::Built,
@@ -184,8 +188,8 @@ pub trait InspectionHooks: Setup {
         None
     }
 
-    /// The term in which a node leads or, with many groups, the number that it leads. The name
-    /// `leader` resolves to the node with the highest value.
+    /// The term in which the node leads. A lab with several Raft groups returns the number of
+    /// groups that the node leads instead. The name `leader` selects the highest value.
     fn leader_term(_process: &Self::Process) -> Option<u32> {
         None
     }
@@ -222,7 +226,7 @@ pub trait MetricHooks: Setup {
     ) {
     }
 
-    /// Copies the monitor's findings into the metrics after a lab event or a fault.
+    /// Copies the invariant checker's findings into the metrics after a lab event or a fault.
     fn sync_metrics(
         _metrics: &mut <Self::Process as Lab>::Metrics,
         _monitor: &<Self::Process as Lab>::Monitor,

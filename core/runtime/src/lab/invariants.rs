@@ -1,4 +1,6 @@
 //! Inputs and results of invariant checks.
+//!
+//! A *monitor* follows one cluster's trace events and keeps the state that its invariants need.
 
 use super::{ClusterView, Invariant, Lab, Monitor, Observed};
 use crate::client;
@@ -25,20 +27,21 @@ impl EventMeta {
 
 /// The events that monitors observe. Messages, timers and requests are excluded.
 #[derive(Debug)]
-pub enum Observation<'e, N> {
+pub enum Observation<'e, LabEvent> {
     Client(&'e client::ClientEvent),
-    Lab(&'e N),
+    Lab(&'e LabEvent),
+    /// A disk write completed.
     WriteCompleted,
     Fault(Fault),
 }
 
-impl<N> Clone for Observation<'_, N> {
+impl<LabEvent> Clone for Observation<'_, LabEvent> {
     fn clone(&self) -> Self {
         *self
     }
 }
 
-impl<N> Copy for Observation<'_, N> {}
+impl<LabEvent> Copy for Observation<'_, LabEvent> {}
 
 /// The result of passing one event to a monitor.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -1,4 +1,7 @@
 //! Metrics of a run, updated incrementally from its events.
+//!
+//! A lab is one kind of simulated system, such as Raft or SQL. A cluster's `ledger` records which
+//! nodes hold each acknowledged write, in order to count lost and unavailable keys.
 
 use super::read_cost::ReadCost;
 use super::{ClusterMonitor, LabMetrics, Process, ScriptEvent, Spec, TraceEvent};
@@ -61,7 +64,7 @@ pub trait MetricsCollector: Default {
         None
     }
 
-    /// A metric of a named object that is not a node.
+    /// A metric of something other than a node that the scenario refers to by name.
     fn object_metric(&self, _metric: &str, _object: &str) -> Option<Number> {
         None
     }
@@ -102,7 +105,7 @@ pub struct ClusterMetrics {
     pub messages: u64,
     pub sent_bytes: u64,
     pub lost_messages: u64,
-    /// Partitions read by the last explained query, and the total.
+    /// Partitions read by the query of the last `explain` statement, and the number of partitions.
     pub scanned_partitions: Option<(u32, u32)>,
 }
 
@@ -193,7 +196,7 @@ impl ClusterMetrics {
         client_evidence.chain([self.lab.evidence(name, &self.common)]).flatten()
     }
 
-    /// Returns whether invariants must be re-evaluated.
+    /// Returns whether a metric other than a message count may have changed.
     fn record_event(&mut self, event: &Event<Process>) -> bool {
         let now = event.at;
         self.read_cost.record_event(event);
@@ -255,8 +258,10 @@ impl ClusterMetrics {
             TraceEvent::Script(script_event) => self.record_script_event(node, at, script_event),
             lab_event => {
                 self.lab.record_event(node, at, seq, lab_event, &mut self.common);
+                // Some writes count as acknowledged although no client learns their version.
                 if let Some(item) = self.common.implicit_ack.take() {
-                    self.client.acknowledge(&item, (at, at), &mut self.common);
+                    let started_at = at;
+                    self.client.acknowledge(&item, (started_at, at), &mut self.common);
                 }
             }
         }

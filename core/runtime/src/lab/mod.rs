@@ -61,11 +61,13 @@ pub enum ScriptEvent {
         /// The pruning decisions, rendered as a tree.
         tree: Rc<str>,
     },
+    /// Narration from a `caption` statement, shown during playback.
     Caption(Rc<str>),
     /// The scenario stopped the run here.
     Stopped,
 }
 
+// Implements `Hash` with fixed variant tags, so that trace hashes survive changes to the enum.
 tagged!(ScriptEvent {
     4 Loaded(payload),
     15 Explained { touched, total, tree },

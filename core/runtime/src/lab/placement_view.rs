@@ -38,7 +38,7 @@ pub struct StreamView {
 pub struct MemberView {
     pub status: MemberStatus,
     pub may_leave: bool,
-    /// In hundredths.
+    /// Relative capacity, in hundredths.
     pub weight: u32,
     /// Share of the key space, in parts per million.
     pub share: u32,

@@ -7,6 +7,10 @@
 //!
 //! Acknowledgements and commit notifications inherit the share of their cause. A message that
 //! serves several reads counts once. Effects of a duplicate delivery do not count.
+//!
+//! A message's *share* is the fraction of it that is charged to reads, in parts per million. A
+//! share *propagates* if messages sent in reaction can inherit it. `seq` is a trace event's
+//! sequence number, and `cause` is the `seq` of the event that led to it.
 
 use super::{Message, Process};
 use alloc::collections::{BTreeMap, VecDeque};
@@ -44,7 +48,8 @@ pub enum MessageRole {
 pub enum TimerRole {
     /// Unrelated to reads.
     Other,
-    /// Messages inherit the share of the event that caused the disk write.
+    /// The timer stands for a completed disk write. Messages inherit the share of the event that
+    /// caused the write.
     WriteCompleted,
     /// Starts a periodic round.
     Round,
@@ -82,6 +87,7 @@ const MAX_ARRIVALS: usize = 1_024;
 const MAX_RECENT_CALLS: usize = 64;
 const MAX_PENDING_CALLS: usize = 1_024;
 
+/// A client operation, identified by `op`, whose response may still have to be attributed.
 #[derive(Clone, Copy, Debug)]
 struct Call {
     op: u32,
@@ -130,7 +136,7 @@ impl ReadCost {
             }
             SimEventKind::Delivered { .. } => {
                 let share = take_share(&mut self.in_flight, event.cause);
-                self.begin_step(event, share, false);
+                self.begin_step(event, share, /* is_periodic */ false);
                 // The response may wait for a disk write.
                 self.track_arrival(event, share);
             }
@@ -141,16 +147,16 @@ impl ReadCost {
                     attribution.node == event.node && attribution.seq < event.cause
                 };
                 self.arrivals.retain(|attribution| !older(attribution));
-                self.begin_step(event, share, false);
+                self.begin_step(event, share, /* is_periodic */ false);
                 self.track_arrival(event, share);
             }
             SimEventKind::TimerFired(timer) => match timer.role() {
                 TimerRole::WriteCompleted => {
                     let share = take_share(&mut self.arrivals, event.cause);
-                    self.begin_step(event, share, false);
+                    self.begin_step(event, share, /* is_periodic */ false);
                 }
-                TimerRole::Round => self.begin_step(event, 0, true),
-                TimerRole::Other => self.begin_step(event, 0, false),
+                TimerRole::Round => self.begin_step(event, 0, /* is_periodic */ true),
+                TimerRole::Other => self.begin_step(event, 0, /* is_periodic */ false),
             },
             SimEventKind::Traced(traced) if traced.starts_periodic_round() => {
                 self.step = CurrentStep { seq: event.cause, share: 0, is_periodic: true };

@@ -1,4 +1,7 @@
 //! The set of labs that a scenario can use.
+//!
+//! A lab is a plug-in that simulates one kind of system, such as Raft, and adds keywords to the
+//! scenario language. A `KeywordDoc` is a (keyword, description) pair.
 
 use super::{
     ClusterSyntax, CommandHooks, CommonConfig, Invariant, InvariantRef, Lab, LabCommand, LabInfo,
@@ -23,10 +26,13 @@ type Parser<T> = fn(&str, &mut Reader<'_, '_>) -> ParseResult<T>;
 pub struct Registration {
     pub(crate) info: &'static LabInfo,
     pub(crate) parse_cluster: Parser<(Spec, CommonConfig)>,
+    /// Editor completions after the given words of a cluster statement.
     pub(crate) completions: fn(&[&str]) -> Vec<KeywordDoc>,
     declares_cluster: fn(&str) -> bool,
+    /// Returns the names of the target nodes and the command.
     parse_command: Parser<(Vec<String>, LabCommand)>,
     parse_mode: fn(&mut Reader<'_, '_>) -> ParseResult<OperationMode>,
+    /// The lab's sections of the scenario language reference.
     chapters: fn() -> Vec<ReferenceSection>,
     bugs: fn() -> Vec<KeywordDoc>,
     invariant: fn(&str) -> Option<InvariantRef>,

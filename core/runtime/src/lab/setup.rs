@@ -88,13 +88,13 @@ impl CommonConfig {
     }
 }
 
-/// A cluster-level change. Nodes are identified by name, since they may have no machine.
+/// A cluster-level change. Nodes are identified by name, since not every lab simulates them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum TopologyChange {
     Join(JoiningNode),
-    /// A simulated node receives an `AdminCommand` separately.
+    /// Removes the named node. If it is simulated, it also receives an `AdminCommand`.
     Leave(Rc<str>),
-    /// In hundredths. A simulated node receives an `AdminCommand` separately.
+    /// Sets a node's weight, in hundredths. A simulated node also receives an `AdminCommand`.
     Weight {
         node: Rc<str>,
         weight: u32,
@@ -125,7 +125,7 @@ pub struct JoiningNode {
     pub short_name: Rc<str>,
     /// Name as written in the scenario.
     pub name: Rc<str>,
-    /// In hundredths.
+    /// Placement weight, in hundredths.
     pub weight: u32,
     pub is_voter: bool,
 }
@@ -170,7 +170,7 @@ pub trait BuildContext {
     fn key_set(&self) -> KeySet;
     /// The first `limit` items that the scenario loads into the cluster.
     fn items(&mut self, limit: usize) -> Vec<Item>;
-    /// The input of a placement analysis.
+    /// Input for a placement analysis, which assigns keys to nodes without simulating a store.
     fn placement_input(&self) -> PlacementInput;
     /// Allocates a node ID. Machines must be installed in the same order.
     fn register_node(&mut self, short_name: &str, role: Role) -> NodeId;
@@ -180,7 +180,7 @@ pub trait BuildContext {
     /// Turns a node on, if it is off.
     fn start(&mut self, node: NodeId);
     fn request(&mut self, node: NodeId, request: Request);
-    /// Sends a request after `RequestHooks::prepare` has completed for it.
+    /// Sends an expensive request once the node has precomputed it, outside simulated time.
     fn prepare(&mut self, node: NodeId, request: Request);
 }
 
@@ -298,12 +298,12 @@ pub trait Capabilities {
         true
     }
 
-    /// Initial named objects, other than nodes, that have metrics.
+    /// Initial named objects other than nodes, such as rows, that have metrics.
     fn objects(&self) -> Vec<&str> {
         Vec::new()
     }
 
-    /// Initial members that can join and leave but are not nodes, such as replica groups.
+    /// Replica groups can join and leave like nodes.
     fn members(&self) -> Vec<String> {
         Vec::new()
     }
@@ -336,15 +336,19 @@ pub trait Capabilities {
         common.nodes
     }
 
+    /// Copies stored of each preloaded key, for estimating a scenario's size.
+
     fn preloaded_replicas(&self, _common: &CommonConfig) -> u32 {
         0
     }
+
+    /// Estimated work of the placement strategy, for rejecting oversized scenarios.
 
     fn placement_cost(&self, _common: &CommonConfig) -> Option<PlacementCost> {
         None
     }
 
-    /// Number of disks that may be lost at once; `None` if a nemesis does not apply.
+    /// Number of disks that may be lost at once; `None` if random fault injection does not apply.
     fn tolerated_disk_losses(&self, common: &CommonConfig) -> Option<u32>;
 
     /// Time to re-replicate a lost disk; `None` without automatic repair.

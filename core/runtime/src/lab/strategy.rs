@@ -1,4 +1,6 @@
 //! Parses placement strategies and their options, for simulated clusters and placement analyses.
+//!
+//! A placement analysis only computes which node owns each key; it simulates no nodes or messages.
 
 use super::MAX_NODES;
 use super::setup::CommonConfig;
@@ -22,6 +24,7 @@ const MAX_SLOTS: u64 = 65_536;
 const MAX_MAGLEV_SIZE: u64 = 5_000_011;
 /// Lower, because a simulated cluster rebuilds the table on every map change.
 const MAX_SIMULATED_MAGLEV_SIZE: u64 = 655_373;
+/// Maximum number of explicit ring points, split points or list values.
 const MAX_VALUES: usize = 1_000;
 
 pub const STRATEGIES: &[KeywordDoc] = &[
@@ -75,6 +78,7 @@ pub fn from_keyword(keyword: &str) -> Option<Strategy> {
         "maglev" => Strategy::Maglev { size: Maglev::DEFAULT_SIZE },
         "multiprobe" => Strategy::MultiProbe { probes: 21 },
         "bounded" => Strategy::Bounded { vnodes: 128, slack_percent: 25 },
+        // `finalize` derives the capacity from the node count.
         "anchor" => Strategy::Anchor { capacity: 0 },
         "slots" => Strategy::Slots { count: 16_384, slot_hash: SlotHash::Redis },
         "logical" => Strategy::Slots { count: 1_000, slot_hash: SlotHash::Even },
@@ -96,6 +100,7 @@ fn parse_keyword_option(
     reader: &mut Reader<'_, '_>,
     config: &mut CommonConfig,
 ) -> ParseResult<bool> {
+    // An option such as `n1 at 25%` places a node on the ring by hand.
     let is_explicit_point = reader.peek_second().is_some_and(|token| token.raw == "at");
     if is_explicit_point
         && matches!(config.strategy, Strategy::Ring { space: HashSpace::Hash64(_), .. })
@@ -156,6 +161,7 @@ fn parse_keyword_option(
             *splits = parsed.into();
         }
         (Strategy::Range { split_threshold: max_keys, .. }, "at") => {
+            // Parses `at most 1000 keys`.
             reader.next_token();
             reader.accept("most");
             *max_keys = Some(reader.count("a key count", 2, 1_000_000)? as u32);

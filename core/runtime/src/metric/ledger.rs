@@ -1,7 +1,8 @@
 //! Tracks which nodes hold each version of each key, and which versions are acknowledged.
 //!
 //! A key is unavailable if no running node holds its acknowledged version or a newer one, and lost
-//! if no node or hint does.
+//! if no node or hint does. Version 0 means that no write is acknowledged. In a log-replicated
+//! store, a version is a log index. `Key::position` is the key's hash.
 
 mod durable_logs;
 mod entry;
@@ -52,13 +53,16 @@ pub struct ReplicaLedger {
     logs: Option<DurableLogs>,
     entries: CowMap<LedgerEntry>,
     node_usage: BTreeMap<NodeId, NodeUsage>,
+    /// By (sender, receiver).
     transfers: BTreeMap<(NodeId, NodeId), TransferStats>,
+    /// Number of live keys. The next three fields also count keys.
     keys: u64,
     lost: u64,
     unavailable: u64,
     moved: u64,
     /// Number of placement changes started.
     rebalance_epoch: u32,
+    /// The sum of `transfers`.
     copied: TransferStats,
     hints: HintedVersions,
     unavailability: UnavailabilityTracker,
@@ -125,7 +129,9 @@ impl ReplicaLedger {
             if before == after {
                 return;
             }
-            adjust(&mut self.keys, before.0 > Version(0) && !before.1, entry.is_live());
+            let (old_version, was_tombstone) = before;
+            adjust(&mut self.keys, old_version > Version(0) && !was_tombstone, entry.is_live());
+            // Move the key from the count of its old version to that of its new one.
             logs.adjust_count(before, false);
             logs.adjust_count(after, true);
             self.recount_from_logs(now);
@@ -270,6 +276,7 @@ impl ReplicaLedger {
         self.copied.keys += 1;
         self.copied.bytes += bytes;
         if is_new && is_rebalance {
+            // `moved_in_epoch` is one-based, because zero means that the key never moved.
             let (mut is_first_move, epoch) = (false, self.rebalance_epoch + 1);
             if let Some(entry) = self.entries.get_mut(&item.key) {
                 is_first_move = entry.moved_in_epoch != epoch && entry.acknowledged > Version(0);

@@ -21,16 +21,20 @@ use shardlab_base::NodeId;
 /// State shared by all metric collectors of a cluster.
 #[derive(Clone, Debug, Default)]
 pub struct CommonMetrics {
+    /// Tracks the replicas of each key, to count lost and unavailable keys.
     pub ledger: ReplicaLedger,
     pub series: Series,
-    /// Current membership of the nodes that joined or left after the start.
+    /// For each node that joined or left after the start: whether it is a member now.
     pub membership: BTreeMap<NodeId, bool>,
     /// Number of times each node's process has terminated.
     pub process_exits: BTreeMap<NodeId, u32>,
     /// A write from the current event that counts as acknowledged although no client will learn its
-    /// version.
+    /// version, such as the commit of a transaction's secondary key.
     pub implicit_ack: Option<shardlab_storage::Item>,
+    /// Sequence number of the trace event for the latest rebalance.
     pub last_rebalance_seq: Option<u32>,
+    /// Sequence number of the trace event at which a key was first lost.
     pub first_lost_seq: Option<u32>,
+    /// Sequence number of the trace event at which a key first became unavailable.
     pub first_unavailable_seq: Option<u32>,
 }

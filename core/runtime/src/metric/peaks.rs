@@ -52,6 +52,7 @@ mod tests {
             peaks.record(NodeId(4), Time(at), value);
         }
         let buckets = peaks.for_node(NodeId(4));
+        // Buckets are 1 ms wide. Samples at or after the end share one extra bucket.
         assert_eq!((&buckets[..4], buckets.len(), buckets[96]), (&[7, 0, 1, 0][..], 97, 2));
         assert!(peaks.for_node(NodeId(1)).is_empty());
     }

@@ -1,4 +1,7 @@
 //! Acknowledged writes per key, used to detect stale reads and measure their staleness.
+//!
+//! In the queries below, `found` is the version that a read returned, `at` is the time at which the
+//! read began, and `newest` is the key's highest acknowledged version.
 
 use super::ledger::LatestAck;
 use alloc::rc::Rc;
@@ -29,7 +32,8 @@ impl AckedWrite {
 #[derive(Clone, Debug)]
 struct KeyHistory {
     key: Key,
-    /// Shared because a write after a checkpoint also clones the neighboring map entries.
+    /// Shared to keep clones cheap: after a simulation checkpoint, updating one key of the
+    /// copy-on-write map also clones its neighbors.
     writes: Rc<Vec<AckedWrite>>,
 }
 
@@ -125,8 +129,8 @@ impl WriteHistory {
             .is_some_and(|history| history.writes.iter().any(|write| write.acked_at >= at))
     }
 
-    /// Whether some acknowledged delete is followed by no write acknowledged by `at`.
-    /// `last_write_start` is the latest start time of those writes.
+    /// Whether a read may find `key` absent: some acknowledged delete is followed by no write
+    /// acknowledged by `at`. `last_write_start` is the latest start time of those writes.
     #[must_use]
     pub fn explains_absence(&self, key: &Key, (last_write_start, at): (Time, Time)) -> bool {
         let Some(history) = self.0.get(key) else { return false };
@@ -191,6 +195,7 @@ mod tests {
         history.acknowledge(&item(4, None), None, Time(40), Time(40));
         let since = |newest| history.superseded_at(&Key::new("x"), None, Version(newest));
         assert_eq!((since(3), since(1)), (Time(30), Time(10)));
+        // The delete at 40 explains an absence unless another write started after it.
         let explained = |at| history.explains_absence(&Key::new("x"), (Time(at), Time(at)));
         assert_eq!([explained(25), explained(35), explained(45)], [true, true, false]);
     }

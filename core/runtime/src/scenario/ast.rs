@@ -1,4 +1,7 @@
 //! The abstract syntax tree of a scenario.
+//!
+//! A *lab* is a kind of simulated system, such as Raft or the hash ring. A *session* here is a
+//! named database session, such as `t1`.
 
 use super::nemesis::NemesisSpec;
 use super::table::TableSpec;
@@ -102,6 +105,7 @@ impl Scenario {
     /// `vnodes` varies.
     #[must_use]
     pub fn is_placement_sweep(&self) -> bool {
+        // Precomputed labs only place keys before the run, so their traffic does not count.
         let has_traffic =
             self.statements.iter().any(|it| matches!(it.command, Command::Traffic(_)))
                 && !self.active_clusters().all(|it| it.kind.lab().is_precomputed);
@@ -302,6 +306,7 @@ pub enum Command {
     Resume(Vec<String>),
     /// Crashes nodes and erases their disks.
     Wipe(Vec<String>),
+    /// Corrupts data on the nodes' disks.
     Corrupt(Vec<String>),
     /// Makes the next crash tear in-flight writes.
     Tear(Vec<String>),
@@ -398,6 +403,7 @@ pub enum Command {
     Batch {
         client: String,
         ops: Vec<Op>,
+        /// A lab-specific suffix, such as `by lease`.
         mode: Option<OperationMode>,
     },
     /// A command that a lab defines.
@@ -405,6 +411,7 @@ pub enum Command {
     Traffic(TrafficSpec),
     /// Stops the traffic with this name.
     StopTraffic(String),
+    /// Injects randomly generated faults.
     Nemesis(NemesisSpec),
     /// Shows a caption.
     Say(String),
@@ -500,6 +507,7 @@ pub enum Comparison {
     NotEqual,
     AtLeast,
     Greater,
+    /// Inside an `Expected::Range`.
     Within,
 }
 

@@ -1,4 +1,11 @@
 //! Semantic checks of a parsed scenario: name resolution, applicability and size limits.
+//!
+//! - A *lab* is one kind of simulated system. `Command::Lab` is a command specific to one.
+//! - A *placement analysis* is a cluster that assigns keys to nodes without simulating machines.
+//! - A *store* is a cluster that holds keys, and a *load* preloads keys into stores.
+//! - A *nemesis* is a statement that expands into a random schedule of faults.
+//! - The *subject* of an expectation is the name in parentheses, such as `a` in `moved(a)`.
+//! - A *qualifier* is the name before a dot, such as the cluster `a` in `a.n1`.
 
 use super::ast::{Assertion, Command, Expected, Scenario, Statement, When};
 use super::parse::MAX_DIAGNOSTICS;
@@ -107,6 +114,7 @@ pub(super) fn unsupported_commands(scenario: &Scenario, diagnostics: &mut Vec<Di
             _ => true,
         };
         if is_supported {
+            // A cluster may accept this kind of command but reject it under its configuration.
             let unsupported =
                 scenario.clusters.iter().find_map(|cluster| match &statement.command {
                     Command::Lab(targeted) => cluster.kind.unsupported_command(&targeted.command),
@@ -114,7 +122,7 @@ pub(super) fn unsupported_commands(scenario: &Scenario, diagnostics: &mut Vec<Di
                     _ => None,
                 });
             unsupported.into_iter().for_each(|reason| {
-                report(diagnostics, statement_diagnostic(statement, reason, false));
+                report(diagnostics, statement_error(statement, reason));
             });
             continue;
         }
@@ -131,7 +139,7 @@ pub(super) fn unsupported_commands(scenario: &Scenario, diagnostics: &mut Vec<Di
             ),
             _ => String::from("this command requires a consensus cluster, such as `raft 3 nodes`"),
         };
-        report(diagnostics, statement_diagnostic(statement, message, false));
+        report(diagnostics, statement_error(statement, message));
     }
 }
 
@@ -145,16 +153,16 @@ pub(super) fn fixed_membership(scenario: &Scenario, diagnostics: &mut Vec<Diagno
             continue;
         };
         let has_dynamic_membership = |name: &String| {
-            let subject = name.split_once('.').map(|(subject, _)| subject);
+            let qualifier = name.split_once('.').map(|(qualifier, _)| qualifier);
             let clusters = || scenario.clusters.iter();
-            let is_qualified = clusters().any(|spec| Some(&*spec.name) == subject);
+            let is_qualified = clusters().any(|spec| Some(&*spec.name) == qualifier);
             clusters().any(|spec| {
-                (!is_qualified || Some(&*spec.name) == subject) && spec.kind.lab().supports_join
+                (!is_qualified || Some(&*spec.name) == qualifier) && spec.kind.lab().supports_join
             })
         };
         if !names.iter().any(has_dynamic_membership) && scenario.cluster_names().next().is_some() {
             let message = "statement has no effect: cluster membership and weights are fixed";
-            report(diagnostics, statement_diagnostic(statement, String::from(message), true));
+            report(diagnostics, statement_warning(statement, String::from(message)));
         }
     }
 }
@@ -175,6 +183,14 @@ pub(super) fn statement_diagnostic(
     Diagnostic { line: statement.line, start, end, message, suggestion: None, is_warning }
 }
 
+fn statement_error(statement: &Statement, message: String) -> Diagnostic {
+    statement_diagnostic(statement, message, false)
+}
+
+fn statement_warning(statement: &Statement, message: String) -> Diagnostic {
+    statement_diagnostic(statement, message, true)
+}
+
 /// Warns if the scenario removes every member of a consensus group.
 pub(super) fn last_voter_leaves(scenario: &Scenario, diagnostics: &mut Vec<Diagnostic>) {
     let is_join =
@@ -188,17 +204,16 @@ pub(super) fn last_voter_leaves(scenario: &Scenario, diagnostics: &mut Vec<Diagn
         for statement in &scenario.statements {
             let Command::Leave(names) = &statement.command else { continue };
             let local_name = |name: &String| match name.split_once('.') {
-                Some((subject, node)) => (subject == cluster.name).then(|| String::from(node)),
+                Some((qualifier, node)) => (qualifier == cluster.name).then(|| String::from(node)),
                 None => is_only_store.then(|| name.clone()),
             };
             removed_nodes.extend(names.iter().filter_map(local_name));
             if removed_nodes.len() as u64 >= u64::from(cluster.common.nodes)
                 && diagnostics.len() < MAX_DIAGNOSTICS
             {
-                diagnostics.push(statement_diagnostic(
+                diagnostics.push(statement_warning(
                     statement,
                     String::from("cannot remove the last voter; it will remain a member"),
-                    true,
                 ));
                 break;
             }
@@ -254,18 +269,18 @@ pub(super) fn names_and_timing(
             let skipped =
                 if from_nemesis { "later faults and recoveries" } else { "this statement" };
             let message = format!("the run ends at {end}, so {skipped} will not execute");
-            report(diagnostics, statement_diagnostic(statement, message, true));
+            report(diagnostics, statement_warning(statement, message));
         }
         if statement.command.is_step()
             && scenario.end.is_some_and(|end| statement.when == When::At(end))
         {
             let message = "the run ends before this step can complete; set a later `end`";
-            report(diagnostics, statement_diagnostic(statement, String::from(message), true));
+            report(diagnostics, statement_warning(statement, String::from(message)));
         }
         if is_analysis && needs_machines(&statement.command) {
             let message = "a placement analysis has no machines; only `join`, `leave`, `weight`, \
              `split`, `merge` and `move` have an effect";
-            report(diagnostics, statement_diagnostic(statement, String::from(message), true));
+            report(diagnostics, statement_warning(statement, String::from(message)));
         }
         let mut names: Vec<&str> = referenced_names(&statement.command).collect();
         if let When::On { node: Some(node), .. } = &statement.when {
@@ -317,8 +332,10 @@ pub(super) fn single_node_arguments(
         let name = match &statement.command {
             Command::Move { destination: name, .. } => name.as_str(),
             Command::Lab(targeted) => match targeted.command.referenced_nodes() {
-                (names, true) => names.first().copied().unwrap_or_default(),
-                (_, false) => continue,
+                (names, needs_single_node) if needs_single_node => {
+                    names.first().copied().unwrap_or_default()
+                }
+                _ => continue,
             },
             _ => continue,
         };
@@ -489,8 +506,8 @@ pub const LEADER: &str = "leader";
 /// The qualifier of `x.leader`, empty for plain `leader`; `None` for other names.
 #[must_use]
 pub fn leader_qualifier(name: &str) -> Option<&str> {
-    let subject = name.strip_suffix(LEADER)?;
-    if subject.is_empty() { Some(subject) } else { subject.strip_suffix('.') }
+    let qualifier = name.strip_suffix(LEADER)?;
+    if qualifier.is_empty() { Some(qualifier) } else { qualifier.strip_suffix('.') }
 }
 
 /// Every name that a statement may use.
@@ -507,12 +524,12 @@ pub fn known_names(scenario: &Scenario) -> BTreeSet<String> {
         }
     }
     names.extend(scenario.groups.iter().map(|(name, _)| name.clone()));
-    names.extend(scenario.locations.iter().map(|site| site.name.clone()));
+    names.extend(scenario.locations.iter().map(|location| location.name.clone()));
     names
 }
 
-/// Metric subjects other than nodes: objects (`x`), sessions (`t1`) and a session's view of an
-/// object (`t1.x`), each also qualified by cluster.
+/// Metric subjects other than nodes: objects such as the row `x`, database sessions (`t1`) and a
+/// session's view of an object (`t1.x`), each also qualified by cluster.
 fn object_names(scenario: &Scenario) -> BTreeSet<String> {
     let (mut sessions, mut objects) = (BTreeSet::new(), BTreeSet::new());
     for statement in &scenario.statements {
@@ -543,7 +560,7 @@ fn object_names(scenario: &Scenario) -> BTreeSet<String> {
     names
 }
 
-/// Names of all nodes and clients, including those added later.
+/// Names of all nodes, replica groups and clients, including those added later.
 fn node_names(scenario: &Scenario) -> BTreeSet<String> {
     let mut names = BTreeSet::new();
     let has_multiple_clusters = scenario.cluster_names().count() > 1;
@@ -620,7 +637,7 @@ pub(super) fn node_sets(
             *known == name.raw && (*kind != keyword || keyword == "group")
         };
         let is_cluster_name =
-            scenario.cluster_names().any(|is_cluster_name| is_cluster_name == name.raw);
+            scenario.cluster_names().any(|cluster| cluster == name.raw);
         if is_cluster_name || nodes.contains(name.raw) || declared.iter().any(is_duplicate) {
             let message = format!("name `{}` is already defined", name.raw);
             report_error((name.start, name.end()), message);

@@ -18,6 +18,7 @@ pub(super) fn parse_cluster(
     let Some(lab) = scenario.labs.declared_by(keyword) else {
         return reader.fail(format!("unknown cluster kind `{keyword}`"));
     };
+    // `plural` is the lab's noun for its clusters. Labs with the same noun share one limit.
     let (plural, limit) = (lab.info.plural, lab.info.max_clusters);
     let existing_clusters = || scenario.clusters.iter();
     if existing_clusters().filter(|other| other.kind.lab().plural == plural).count() == limit {
@@ -39,6 +40,8 @@ pub(super) fn parse_cluster(
             false => format!("name `{name}` is already defined"),
         });
     }
+    // `kind` holds the lab-specific options, and `common` those that all labs share. `check`
+    // enforces limits that span the lab's clusters.
     let (kind, common) = (lab.parse_cluster)(keyword, reader)?;
     kind.check(reader, &Vec::from_iter(existing_clusters().map(|other| &other.kind)))?;
     scenario.add_cluster(ClusterSpec { name, kind, common });

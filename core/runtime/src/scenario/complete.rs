@@ -1,4 +1,4 @@
-//! Syntax highlighting and completion.
+//! Syntax highlighting and completion for the scenario language.
 
 use super::aliases;
 use super::check::known_names;
@@ -94,7 +94,7 @@ fn comment_spans(text: &str) -> Vec<(u32, u32)> {
     spans
 }
 
-/// Turns `moved(b)` into `moved`.
+/// Removes the cluster or node that a metric applies to: `moved(b)` becomes `moved`.
 fn strip_subject(word: &str) -> &str {
     word.split('(').next().unwrap_or(word)
 }
@@ -124,9 +124,12 @@ pub fn complete(labs: Registry, text: &str, cursor: u32) -> Vec<Completion> {
                 .map(|(word, description)| (String::from(*word), String::from(*description))),
         );
     };
+    // A command starts a line, or follows a complete timing clause such as `at 1s`.
     let at_command_start = match preceding.as_slice() {
         [] | ["at" | "after", _] => true,
+        // After the interval come pairs such as `from 1s` and `until 5s`.
         ["every", _, rest @ ..] => rest.len() % 2 == 0,
+        // A `when` clause ends with an event, or with `again` if it repeats.
         ["when", .., last] => {
             events(labs)
                 .any(|(event, _)| event == aliases::resolve(aliases::TRIGGERS, last))
@@ -139,6 +142,7 @@ pub fn complete(labs: Registry, text: &str, cursor: u32) -> Vec<Completion> {
             candidates.push((name, String::from("a node, client or group in this scenario")));
         }
     };
+    // The line declares a cluster if it starts with a lab's keyword, such as `raft`.
     let lab = preceding.first().and_then(|word| labs.declared_by(word));
     let lab_completions = lab.map(|lab| (lab.completions)(&preceding[1..])).unwrap_or_default();
     match preceding.as_slice() {
@@ -157,6 +161,7 @@ pub fn complete(labs: Registry, text: &str, cursor: u32) -> Vec<Completion> {
         }
         ["bug"] => offer(&Vec::from_iter(labs.bugs())),
         _ if !lab_completions.is_empty() => offer(&lab_completions),
+        // In a cluster declaration, `reads [by]` selects a read mode and `no` disables an option.
         [_, .., "reads"] | [_, .., "reads", "by"] if let Some(lab) = lab => {
             offer(lab.info.read_modes);
         }
@@ -178,6 +183,7 @@ pub fn complete(labs: Registry, text: &str, cursor: u32) -> Vec<Completion> {
             offer(NODE_OPTIONS);
             offer_names(&mut candidates);
         }
+        // A word like `c1:` names the client of an operation, and `by` selects how it is executed.
         [.., "by"] if preceding.iter().any(|word| word.ends_with(':')) => {
             offer(&Vec::from_iter(labs.keywords(|lab| lab.operation_modes)));
         }

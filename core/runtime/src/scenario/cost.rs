@@ -1,5 +1,5 @@
-//! Estimates a scenario's placement cost before it runs. A few lines can demand hours of work, so
-//! statements over budget are reported and dropped.
+//! Estimates the CPU work of assigning a scenario's keys to nodes before it runs. A few lines can
+//! demand hours of work, so statements over budget are reported and dropped.
 
 use super::ast::{ClusterSpec, Command, LoadSource, Scenario, Statement, When};
 use super::parse::MAX_DIAGNOSTICS;
@@ -54,7 +54,7 @@ pub(super) fn check(
                 "statement repeats {requested} times; only the first {MAX_REPEATS} will \
                  execute"
             );
-            report(diagnostics, statement, message, true);
+            report(diagnostics, statement, message, /* is_warning */ true);
         }
         let cost = unit_cost.saturating_mul(executions);
         if total.saturating_add(cost) <= MAX_PLACEMENT_COST {
@@ -73,7 +73,7 @@ pub(super) fn check(
             format_steps(unit_cost),
             format_steps(MAX_PLACEMENT_COST)
         );
-        report(diagnostics, statement, message, false);
+        report(diagnostics, statement, message, /* is_warning */ false);
         dropped.push(index);
     }
     let mut index = 0;
@@ -141,6 +141,7 @@ fn command_cost(scenario: &Scenario, command: &Command) -> u64 {
     };
     let mut total = 0_u64;
     for name in names {
+        // `a.n1` and `a` affect only cluster `a`; any other name affects every cluster.
         let cluster = name.split_once('.').map_or(name, |(cluster, _)| cluster);
         let is_qualified =
             scenario.clusters.iter().any(|it| !it.name.is_empty() && it.name == cluster);
@@ -162,7 +163,8 @@ fn command_cost(scenario: &Scenario, command: &Command) -> u64 {
 fn repeats(scenario: &Scenario, statement: &Statement) -> u64 {
     let When::Every { interval, from, until } = &statement.when else { return 1 };
     let end = scenario.end.unwrap_or(Time::NEVER);
-    // Without `end`, a run stops a few seconds after its last statement.
+    // Without `until` or `end`, count one execution: such a run stops a few seconds after its last
+    // statement.
     let until = until.unwrap_or(if end == Time::NEVER { *from } else { end }).min(end);
     match until.0.checked_sub(from.0) {
         Some(span) => span / interval.0.max(1) + 1,

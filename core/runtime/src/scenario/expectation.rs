@@ -1,4 +1,7 @@
 //! Parses expectations, such as `expect staleness(a) p99 < 200ms`.
+//!
+//! The *subject*, `a` in this example, is the cluster or node to measure. The default is all
+//! clusters.
 
 use super::aliases;
 use super::ast::{
@@ -18,6 +21,7 @@ pub(super) fn parse_expectation(
     scenario: &mut Scenario,
 ) -> ParseResult<()> {
     let (labs, span) = (scenario.labs, reader.statement_span());
+    // Skip the `expect` keyword.
     reader.next_token();
     let start = reader.position();
     let negated = reader.accept("not");
@@ -85,7 +89,8 @@ pub(super) fn parse_expectation(
                         )),
                     };
                 let message = format!("unknown operator `{other}`; did you mean `{suggestion}`?");
-                let span = (operator.start, reader.span().1);
+                let (_, end) = reader.span();
+                let span = (operator.start, end);
                 reader.error_at(span, message, Some(suggestion));
                 return Err(ErrorReported);
             }

@@ -10,9 +10,9 @@ use shardlab_base::text::quantity::{Unit, parse_quantity};
 use shardlab_base::text::reader::{ParseResult, Reader};
 use shardlab_base::{Duration, Time};
 
-/// Limit across all loads.
+/// Limit on the number of keys across all `load` statements.
 pub const MAX_KEYS: u64 = 1_000_000;
-/// The largest key set that a sample may represent.
+/// The largest key count in a `load`. Above `MAX_KEYS`, only a sample of the keys is loaded.
 const MAX_SAMPLED_KEYS: u64 = 100_000_000_000;
 pub const MAX_VALUE_BYTES: u64 = 100_000_000;
 const MAX_RUN_DURATION: Duration = Duration::seconds(24 * 3_600);
@@ -55,6 +55,7 @@ pub(super) fn parse_header(
             }
             scenario.end = Some(Time(end.0));
         }
+        // `vary` declares a parameter sweep.
         "vary" => super::vary::parse_vary(reader, scenario)?,
         "group" => {
             reader.next_token();
@@ -85,6 +86,7 @@ pub(super) fn parse_header(
         }
         "rack" | "region" => parse_location(reader, scenario)?,
         word if scenario.labs.declares_cluster(word) => parse_cluster(reader, scenario)?,
+        // These statements describe vertical partitioning; `groups` is unrelated to `group` above.
         "table" | "groups" | "query" | "scan" => super::table::parse_statement(reader, scenario)?,
         "load" => parse_load(reader, scenario)?,
         "expect" => parse_expectation(reader, scenario)?,

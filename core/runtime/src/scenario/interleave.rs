@@ -56,6 +56,8 @@ impl Interleavings {
             let mut statements = scenario.statements.iter().filter(|it| it.line == line_number);
             let step = statements.clone().find(|it| it.command.is_step());
             let name = line.split_once(':').map(|(name, _)| name.trim());
+            // An untimed step reads `alice: read x`. With a time, as in `at 1s alice: read x`, the
+            // text before the colon has spaces, and the line is not reordered.
             if let (Some(_), Some(name)) = (step, name.filter(|name| !name.contains(' '))) {
                 let session = names.iter().position(|known| *known == name).unwrap_or_else(|| {
                     names.push(name);
@@ -99,6 +101,7 @@ impl Interleavings {
             let mut next_session = 0;
             for (session, count) in remaining.iter().enumerate().filter(|(_, count)| **count > 0) {
                 next_session = session;
+                // The number of interleavings that continue with this session.
                 let branch_size =
                     (u128::from(combinations) * *count as u128 / step_count as u128) as u64;
                 let is_chosen = if is_sampled { draw < *count as u64 } else { rank < branch_size };

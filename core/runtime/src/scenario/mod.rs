@@ -12,8 +12,11 @@
 //! and an indented line continues the previous one. `parse` returns a scenario and diagnostics;
 //! `print` writes the canonical form.
 //!
-//! Invariant: neither panics or takes more than linear time, and valid statements run even if
-//! others have errors.
+//! In the example, `at 1s` is a `when` clause. A subject names the client or cluster that a
+//! statement applies to, as in `c1: delete x`.
+//!
+//! Invariant: `parse` and `print` never panic or take more than linear time, and valid statements
+//! run even if others have errors.
 
 pub mod aliases;
 pub mod ast;

@@ -39,6 +39,7 @@ pub struct NemesisSpec {
     pub targets_leader: bool,
 }
 
+/// Limit on the faults that one nemesis generates.
 const MAX_FAULTS: usize = 2_000;
 
 /// Keyword for a random subset of fault kinds.
@@ -63,7 +64,8 @@ pub(super) fn parse_nemesis(reader: &mut Reader<'_, '_>) -> ParseResult<Command>
             "every" => {
                 reader.next_token();
                 spec.interval = parse_duration_range(reader)?;
-                if spec.interval.0 < Duration::millis(1) {
+                let (min_interval, _) = spec.interval;
+                if min_interval < Duration::millis(1) {
                     return reader.fail(String::from("fault interval must be at least 1ms"));
                 }
             }
@@ -121,6 +123,7 @@ fn parse_duration_range(reader: &mut Reader<'_, '_>) -> ParseResult<(Duration, D
             let message = "lower bound of the range exceeds its upper bound";
             return reader.fail(String::from(message));
         }
+        // Times are parsed as millionths of a second, which is also the unit of `Duration`.
         let duration = |millionths: i64| Duration(u64::try_from(millionths).unwrap_or(0));
         return Ok((duration(low.millionths), duration(high.millionths)));
     }

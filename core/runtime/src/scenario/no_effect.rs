@@ -1,4 +1,7 @@
 //! Warns about statements that are valid but have no effect on the scenario's clusters.
+//!
+//! A command's `Subject` is the name of the cluster that it targets, or `None` for all clusters.
+//! A node name can be qualified by a cluster, as in `a.n1`.
 
 use super::ast::{Command, LoadSource, Scenario, Statement, Subject, TargetedCommand};
 use super::check::{report, span_of, statement_diagnostic};
@@ -18,7 +21,8 @@ pub(super) fn check(scenario: &Scenario, lines: &[Line<'_>], diagnostics: &mut V
         check_target_exists(scenario, statement, lines, diagnostics);
         let misuse = super::replica_groups::misuse_warning(scenario, statement);
         if let Some(message) = misuse.or_else(|| no_effect_reason(scenario, &statement.command)) {
-            report(diagnostics, statement_diagnostic(statement, message, true));
+            let is_warning = true;
+            report(diagnostics, statement_diagnostic(statement, message, is_warning));
         }
     }
     check_bugs(scenario, lines, diagnostics);
@@ -70,7 +74,8 @@ fn no_effect_reason(scenario: &Scenario, command: &Command) -> Option<String> {
             .filter(move |cluster| subject.as_deref().is_none_or(|subject| subject == cluster.name))
     };
     let has_clients = |cluster: &ClusterSpec| cluster.kind.lab().has_clients;
-    // Placement analyses are handled by `check::names_and_timing`.
+    // Clusters without machines only compute key placement; `check::names_and_timing` reports
+    // commands that need simulated nodes there.
     if super::check::needs_machines(command)
         && scenario.clusters.iter().any(|cluster| cluster.kind.lab().has_machines)
         && !scenario.clusters.iter().any(has_clients)

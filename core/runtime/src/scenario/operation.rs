@@ -13,6 +13,7 @@ use shardlab_storage::{Key, Value};
 const MAX_BATCH_SIZE: usize = 16;
 
 /// Parses the text after the client name: `cas x 1 2`, `put x 1 and put y 2` or `get x by lease`.
+/// The optional mode after `by` is lab-specific and selects how the operation is served.
 pub(super) fn parse_batch(
     labs: Registry,
     reader: &mut Reader<'_, '_>,

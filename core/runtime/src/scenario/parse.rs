@@ -1,4 +1,7 @@
 //! The parser's entry point.
+//!
+//! A statement is an optional timing clause (`at 1s`), an optional subject (`c1:`) and a command.
+//! A *header* is an untimed declaration that applies to the whole scenario, such as `seed 7`.
 
 use super::aliases;
 use super::ast::{Scenario, Statement, When};
@@ -72,6 +75,8 @@ pub fn parse(labs: Registry, text: &str) -> (Scenario, Vec<Diagnostic>) {
         line.tokens.first().is_some_and(|it| scenario.labs.declares_cluster(it.raw))
             && diagnostics.iter().any(|it| !it.is_warning && it.line == line.number)
     });
+    // Expand `nemesis` lines into randomly scheduled faults, then run the semantic checks. The two
+    // that take `&mut` also cut back work that exceeds a limit.
     super::nemesis::expand(&mut scenario);
     check::limit_load_size(&mut scenario, &lines, &mut diagnostics);
     super::cost::check(&mut scenario, &lines, &mut diagnostics);
@@ -135,6 +140,7 @@ fn parse_statement(
     let line = reader.line().number;
     let command = parse_command::parse(labs, reader, subject.as_deref(), is_timed)?;
     reader.finish();
+    // An untimed step of a transaction session, such as `t1: commit`, gets a default time.
     let when =
         if is_timed || !command.is_step() { when } else { When::At(scenario.next_step_time()) };
     *last_when = when.clone();
@@ -196,7 +202,7 @@ fn parse_when(labs: Registry, reader: &mut Reader<'_, '_>, last: &When) -> Parse
                 let is_command = |word: &str| {
                     !is_event(word)
                         && statement_keywords(labs)
-                            .any(|it| it.0 == aliases::resolve(aliases::STATEMENTS, word))
+                            .any(|(keyword, _)| keyword == aliases::resolve(aliases::STATEMENTS, word))
                 };
                 match reader.next_token().filter(|second| !is_command(second.raw)) {
                     Some(event) => (Some(String::from(first.raw)), event),
@@ -219,7 +225,7 @@ fn parse_when(labs: Registry, reader: &mut Reader<'_, '_>, last: &When) -> Parse
     }
 }
 
-/// Reads `c1:` or `b:`.
+/// Reads the `name:` prefix that addresses a command to a client, session or cluster.
 fn parse_subject(reader: &mut Reader<'_, '_>) -> Option<String> {
     let first = reader.peek().filter(|token| token.kind == TokenKind::Word)?;
     if reader.peek_second()?.raw != ":" {

@@ -1,4 +1,8 @@
 //! Parses commands: faults, topology changes, client operations and captions.
+//!
+//! In `at 1s a: crash n1`, `at 1s` is the timing clause and `a` the *subject*: the cluster, client
+//! or session that the command addresses. `qualify` prefixes node names with it, giving `a.n1`.
+//! Each lab (simulated system) in the `Registry` may add commands of its own.
 
 use super::aliases;
 use super::ast::{Command, DiskChange, TargetedCommand, TrafficSpec};
@@ -81,6 +85,7 @@ pub(super) fn parse(
                 "resume" => Command::Resume(names),
                 "wipe" => Command::Wipe(names),
                 "corrupt" => Command::Corrupt(names),
+                // Makes the next crash tear in-flight writes.
                 "tear" => Command::Tear(names),
                 _ => Command::Leave(names),
             })
@@ -150,6 +155,7 @@ pub(super) fn parse(
         "network" => {
             reader.next_token();
             let change = parse_link_change(reader)?;
+            // Two empty sides select all links.
             Ok(Command::Link { from: Vec::new(), to: Vec::new(), bidirectional: false, change })
         }
         "link" | "slow" | "lose" | "duplicate" | "reorder" => parse_link(reader, keyword, &qualify),
@@ -162,6 +168,7 @@ pub(super) fn parse(
             } else {
                 Vec::new()
             };
+            // An empty side stands for all other nodes.
             let resolve_others = |side: Vec<String>| match side.as_slice() {
                 [only] if only == "others" => Vec::new(),
                 _ => side,
@@ -183,6 +190,7 @@ pub(super) fn parse(
             reader.next_token();
             parse_traffic(reader).map(Command::Traffic)
         }
+        // As in Jepsen, the nemesis injects random faults.
         "nemesis" if is_timed => {
             reader.next_token();
             let message = "`nemesis` cannot follow a timing clause; write `nemesis crash, from \
@@ -225,7 +233,7 @@ pub(super) fn parse(
     }
 }
 
-/// A session step: `t1: commit`, or `a.t1: commit` for one cluster.
+/// A step of a scripted database session: `t1: commit`, or `a.t1: commit` for cluster `a` only.
 fn session_step(
     reader: &mut Reader<'_, '_>,
     subject: Option<&str>,
@@ -311,6 +319,9 @@ fn parse_clock(
     }
 }
 
+/// Parses node names and disk options. `single` means one fsync per write. `lie 40ms` makes fsync
+/// return that long before the data is durable, and `honest` undoes it. In the result, `Some(None)`
+/// clears a setting and `None` leaves it unchanged.
 fn parse_disk(reader: &mut Reader<'_, '_>) -> ParseResult<(Vec<String>, DiskChange)> {
     let (mut change, mut seen) = (DiskChange::default(), Vec::new());
     let options: Vec<&str> = DISK_OPTIONS.iter().map(|(word, _)| *word).collect();
@@ -469,6 +480,7 @@ fn parse_link(
     qualify: &impl Fn(Vec<String>) -> Vec<String>,
 ) -> ParseResult<Command> {
     reader.next_token();
+    // A value directly after the keyword, as in `lose 1%` or `slow 10x`, applies to all links.
     let all_links = (shardlab_base::text::parse_quantity(reader.peek_text()).is_some()
         || reader.peek_text() == "none")
         && keyword != "link"
@@ -488,6 +500,7 @@ fn parse_link(
                 to.extend(from.pop());
             }
         }
+        // Without a percentage, `duplicate n1 -> n2` duplicates a single in-flight message.
         if keyword == "duplicate" && to.len() == 1 && from.len() == 1 && !next_is_fraction(reader) {
             let number = parse_message_number(reader)?;
             let (from, to) = (from.remove(0), to.remove(0));
@@ -524,6 +537,7 @@ fn next_is_fraction(reader: &Reader<'_, '_>) -> bool {
     next_text.ends_with('%') || next_text.ends_with("ppm") || next_text == "none"
 }
 
+/// Parses the one-based position of an in-flight message on its link, by arrival time. Default: 1.
 fn parse_message_number(reader: &mut Reader<'_, '_>) -> ParseResult<u32> {
     let has_number = reader.peek().is_some_and(|token| super::header::is_number(token.raw));
     if has_number {
@@ -602,6 +616,7 @@ fn parse_traffic(reader: &mut Reader<'_, '_>) -> ParseResult<TrafficSpec> {
                 reader.next_token();
                 spec.value_bytes = Some(reader.bytes("a value size", MAX_VALUE_BYTES)? as u32);
             }
+            // Closed-loop clients wait for each response before their next operation.
             "closed" => {
                 reader.next_token();
                 let has_think_time = reader.accept("think");
@@ -683,6 +698,7 @@ fn parse_mix(reader: &mut Reader<'_, '_>, spec: &mut TrafficSpec) -> ParseResult
     if gets + puts + deletes + appends + compare_and_swaps + scans != 1_000_000 {
         return reader.fail(String::from("operation percentages must sum to 100%"));
     }
+    // The share of deletes is not stored: it is whatever the others leave.
     (spec.gets, spec.puts, spec.appends, spec.compare_and_swaps) =
         (gets, puts, appends, compare_and_swaps);
     spec.scans = scans;
@@ -709,6 +725,7 @@ fn parse_distribution(reader: &mut Reader<'_, '_>, spec: &mut TrafficSpec) -> Pa
                 _ => KeyDistribution::Latest(exponent_thousandths as u32),
             }
         }
+        // `hot 10% gets 90%`: 10 % of the keys receive 90 % of the operations.
         "hot" => {
             let keys = reader.fraction("a percentage of hot keys")?;
             reader.accept("gets");

@@ -16,12 +16,14 @@ pub fn print(scenario: &Scenario) -> String {
     text
 }
 
-/// Formats one line. `prefix_len` is the number of tokens in its timing clause.
+/// Formats one line. `prefix_len` is the number of tokens in its timing clause, such as `at 1s`.
 pub(super) fn print_line(line: &Line<'_>, prefix_len: usize) -> String {
     let mut text = String::new();
     if let Some(first) = line.tokens.first() {
         let is_free_text = shardlab_base::text::token::RAW_KEYWORDS.contains(&first.raw);
         let has_subject = line.tokens.get(1).is_some_and(|token| token.raw == ":");
+        // The left column holds the timing clause, or else the keyword. A line that starts with a
+        // name, such as `c1: get x`, is not split into columns.
         let prefix_len = match prefix_len {
             0 if has_subject => 0,
             0 => 1,

@@ -191,6 +191,7 @@ pub fn reference(labs: Registry) -> Vec<ReferenceSection> {
     });
     let commands = Vec::from_iter(labs.keywords(|lab| lab.commands));
     add_chapter("Lab-specific commands", &commands, &|(keyword, description)| {
+        // A description ends with its example, after `: `.
         format!("at 1s    {}", description.split_once(": ").map_or(keyword, |(_, line)| line))
     });
     chapters.retain(|chapter: &ReferenceSection| !chapter.entries.is_empty());

@@ -1,4 +1,7 @@
 //! Names of replica groups, such as `g1`. A group is not a node, but `g1.leader` is.
+//!
+//! A name may be qualified by its cluster, as in `a.g1`. A *node set* is different from a replica
+//! group: it is a list of nodes that the scenario names, such as a rack.
 
 use super::ast::{Command, Scenario, Statement, When};
 use super::check::{LEADER, leader_qualifier, referenced_names};
@@ -53,6 +56,7 @@ pub fn misuse_warning(scenario: &Scenario, statement: &Statement) -> Option<Stri
         ));
     }
     match &statement.command {
+        // `leave`, `weight` and lab-specific commands may name a group.
         Command::Leave(_) | Command::Weight { .. } | Command::Lab(_) => None,
         Command::Move { destination: to, .. } => {
             let has_groups =

@@ -16,14 +16,14 @@ use shardlab_base::text::token::{Line, Token, TokenKind, tokenize};
 pub enum Edit<'e> {
     Seed(u64),
     End(Time),
-    /// Replaces all loads with a file and column.
+    /// Replaces all `load` statements with one that reads its keys from a column of a file.
     LoadFile {
         file: &'e str,
         column: &'e str,
     },
     /// Replaces all loads with these keys, skipping any that contain a quotation mark.
     LoadKeys(&'e [&'e str]),
-    /// Sets the nemesis's faults and keeps its timing; `None` removes it.
+    /// Sets the faults that `nemesis` injects at random and keeps its timing; `None` removes it.
     Nemesis(Option<&'e str>),
     /// Sets the number before `option` in every `keyword` statement, as in `150 vnodes`.
     Option {
@@ -41,11 +41,12 @@ pub enum Edit<'e> {
     /// to all; expectations about removed ones are dropped.
     Clusters {
         keyword: &'e str,
+        /// The text after the keyword for each new cluster, such as `x: jump, 7 nodes`.
         declarations: Vec<String>,
     },
 }
 
-/// A statement and the bytes of its lines.
+/// A statement and the byte range of its lines.
 struct SourceStatement<'t> {
     line: Line<'t>,
     bytes: Range<usize>,
@@ -140,7 +141,7 @@ pub fn with_line(text: &str, line: &str) -> String {
 /// A scenario that shards a file by `column`, then resizes from `nodes` to `final_nodes`.
 #[must_use]
 pub fn placement_scenario(file: &str, column: &str, (nodes, final_nodes): (u32, u32)) -> String {
-    let mut text = format!("title    Sharding by {column}");
+    let mut text = format!("title    Sharding by {column}\n");
     if nodes.abs_diff(final_nodes) > 1 {
         text += "summary  Nodes join or leave one at a time, so a row that moves twice is counted \
              twice.\n";
@@ -159,10 +160,10 @@ pub fn placement_scenario(file: &str, column: &str, (nodes, final_nodes): (u32, 
 
 /// The number before `option` in the first matching statement.
 #[must_use]
-pub fn option_value(text: &str, keyword: &str, option_value: &str) -> Option<u32> {
+pub fn option_value(text: &str, keyword: &str, option: &str) -> Option<u32> {
     let mut statements =
         source_statements(text).into_iter().filter(|stmt| stmt.keyword() == keyword);
-    statements.find_map(|stmt| number_before(&stmt.line, option_value)?.raw.parse().ok())
+    statements.find_map(|stmt| number_before(&stmt.line, option)?.raw.parse().ok())
 }
 
 /// The fault keywords of the first nemesis.
@@ -257,7 +258,7 @@ fn nemesis_line(text: &str, faults: &str, end: Time) -> String {
 }
 
 /// Rewrites `join a.n5` as `join n5` and `load a: 9 keys` as `load 9 keys`. Drops expectations
-/// whose subject is not in `retained`.
+/// about a cluster, such as `a` in `moved(a)`, that is not in `retained`.
 fn strip_cluster_qualifiers(text: &str, keyword: &str, retained: &[&str]) -> String {
     let statements = source_statements(text);
     let mut names: Vec<&str> = Vec::new();

@@ -13,6 +13,7 @@ use shardlab_base::text::token::{Line, Token, TokenKind, tokenize};
 
 pub const MAX_VALUES: usize = 24;
 
+/// Statements in which a mention of the parameter is never substituted.
 const IGNORED_STATEMENTS: [&str; 5] = ["title", "summary", "tags", "expect", "vary"];
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -95,7 +96,9 @@ fn value_spans(lines: &[Line<'_>], parameter: &str) -> Vec<(u32, u32)> {
             let next = tokens.get(index + 1).filter(|next| next.kind != TokenKind::Punct);
             let before =
                 index.checked_sub(1).map(|at| &tokens[at]).filter(|before| is_quantity(before));
-            // In `write 200us sync 2ms`, the quantity before `sync` belongs to `write`.
+            // A value either precedes its parameter (`3 nodes`) or follows it (`latency 2ms`). In
+            // `disk write 200us sync 2ms`, the quantity before `sync` belongs to `write`. Token 0
+            // is the statement's keyword, which cannot claim a quantity in this way.
             let value_follows = index > 2
                 && tokens[index - 2].kind == TokenKind::Word
                 && next.is_some_and(is_quantity);
@@ -134,7 +137,7 @@ pub fn variants(labs: Registry, text: &str) -> Vec<(String, String)> {
     }
     // Variants omit the `vary` line.
     let vary_line = lines.iter().position(|line| line.number == vary.line);
-    let vary_span = vary_line.map_or((0, 0), |index| {
+    let (vary_start, vary_end) = vary_line.map_or((0, 0), |index| {
         let next = lines.get(index + 1).map_or(text.len(), |next| next.start as usize);
         (lines[index].start as usize, next)
     });
@@ -143,7 +146,7 @@ pub fn variants(labs: Registry, text: &str) -> Vec<(String, String)> {
         let mut copied_until = 0;
         let mut edits: Vec<(usize, usize, &str)> =
             spans.iter().map(|(from, to)| (*from as usize, *to as usize, value.as_str())).collect();
-        edits.push((vary_span.0, vary_span.1, ""));
+        edits.push((vary_start, vary_end, ""));
         edits.sort();
         for (from, to, replacement) in edits {
             output.push_str(text.get(copied_until..from).unwrap_or_default());

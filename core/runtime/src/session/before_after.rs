@@ -24,8 +24,9 @@ fn period_stats(completed: &[CompletedOperation], span: Duration) -> PeriodStats
 }
 
 impl Session {
-    /// Per-cluster statistics for `from..split` and `split..`, by completion time. Covers the
-    /// events read by `update_time_series`.
+    /// Per-cluster statistics for `from..split` and from `split` to the furthest time simulated
+    /// (`frontier_time`), by completion time. Covers only the events that `update_time_series` has
+    /// already processed.
     #[must_use]
     pub fn before_after(&self, from: Time, split: Time) -> Vec<BeforeAfterView> {
         let names = self.script.scenario.cluster_names();
@@ -35,11 +36,11 @@ impl Session {
         let to_view = |(name, cluster): (&str, &super::time_series::ClusterLatency)| {
             let (before, after) = cluster
                 .completed
-                .split_at(cluster.completed.partition_point(|completed| completed.0 < split));
+                .split_at(cluster.completed.partition_point(|(time, _)| *time < split));
             BeforeAfterView {
                 name: name.to_string(),
                 before: period_stats(
-                    &before[before.partition_point(|completed| completed.0 < from)..],
+                    &before[before.partition_point(|(time, _)| *time < from)..],
                     split.min(self.frontier_time()).since(from),
                 ),
                 after: period_stats(after, self.frontier_time().since(split)),

@@ -46,7 +46,8 @@ pub fn run_events(labs: Registry, text: &str, events: u32) -> Session {
 #[must_use]
 pub fn ping(nodes: u32, events: u64) -> (u64, u64) {
     let nodes = nodes.clamp(2, 10_000);
-    let mut world: World<Ping> = World::new(7, LinkProfile::default());
+    let seed = 7;
+    let mut world: World<Ping> = World::new(seed, LinkProfile::default());
     let mut out = Vec::new();
     for node in 0..nodes {
         let config = PingConfig { neighbour: NodeId((node + 1) % nodes), interval: Duration::ZERO };

@@ -48,7 +48,7 @@ pub struct TraceDiff {
 pub enum TraceDiffStatus {
     /// This many events match so far.
     InProgress(u32),
-    /// This many events match, after which one run halts.
+    /// This many events match; then one run stops at an event that exceeds the wall-clock limit.
     Halted(u32),
     Identical,
     Diverged(Box<TraceDivergence>),
@@ -66,7 +66,7 @@ impl TraceDiff {
         Self { other, common_prefix: 0 }
     }
 
-    /// Compares about `max_events` more events, up to the session's frontier.
+    /// Compares about `max_events` more events, as far as `session` has been simulated.
     pub fn step(&mut self, session: &Session, max_events: u32) -> TraceDiffStatus {
         if session.text == self.other.text {
             return TraceDiffStatus::Identical;

@@ -1,4 +1,7 @@
 //! Builds the simulated world for a scenario and implements `BuildContext` for its labs.
+//!
+//! A lab implements one kind of cluster, such as Raft. A node has a short name within its cluster
+//! (`n1`) and a full name within the run (`a.n1`). Untimed statements take effect at the start.
 
 use super::execute::execute;
 use super::key_source;
@@ -22,7 +25,7 @@ use shardlab_storage::{Item, Value};
 
 pub(super) type EventBuffer<'o> = &'o mut Vec<Event<Process>>;
 
-/// Limit on loaded keys shared with clients. Checking more would stall the UI.
+/// Limit on loaded keys whose allocations clients share. A larger table would stall the UI.
 const MAX_INTERNED_KEYS: usize = 10_000;
 
 #[must_use]
@@ -30,7 +33,8 @@ pub fn default_link_profile(_: &Scenario) -> LinkProfile {
     LinkProfile::default()
 }
 
-/// Builds the world with empty disks and all nodes powered off. See `startup` for the next phase.
+/// Builds the world with empty disks and all nodes powered off, and applies the untimed settings of
+/// links, disks and clocks. See `startup` for the next phase.
 pub(super) fn build(run: &mut Run, script: &Script, out: EventBuffer<'_>) {
     let scenario = &script.scenario;
     let mut states = Vec::new();
@@ -69,7 +73,8 @@ pub(super) fn initial_weight(scenario: &Scenario, cluster: usize, short_name: &s
     weight
 }
 
-/// Adds a node to the world. The node must already be in the node table.
+/// Adds a node, which must already be in the node table, to the world. Applies the untimed disk and
+/// node cost settings that name this node or name no node at all.
 fn add_node(run: &mut Run, scenario: &Scenario, node: NodeId, config: Config) {
     let name_hash = run.nodes.get(node).map_or(0, |entry| {
         let cluster_name = scenario.cluster_names().nth(entry.cluster).unwrap_or("");

@@ -15,7 +15,7 @@ use shardlab_sim::{
     SimEventKind,
 };
 
-/// The keyword and node by which an `on` statement can match this event, if any.
+/// The keyword and node by which a scenario's `when` statement can match this event, if any.
 #[must_use]
 pub fn trigger(event: &Event<Process>) -> Option<(&'static str, NodeId)> {
     match &event.kind {
@@ -67,6 +67,7 @@ fn category(event: &Event<Process>) -> EventCategory {
     }
 }
 
+/// Returns the event's timeline lane, a short identifier of its kind, and its display text.
 fn describe_event(
     event: &Event<Process>,
     nodes: &NodeTable,
@@ -111,8 +112,8 @@ fn describe_event(
     }
 }
 
-/// Formats one side of a partition or link rule. `declared_names` includes nodes that have not
-/// joined yet.
+/// Formats one side of a partition or link rule. `declared_names` are the names that the scenario
+/// wrote for that side, which may include nodes that have not joined yet.
 fn format_side(side: &NodeSelector, declared_names: &[String], nodes: &NodeTable) -> String {
     const MAX_NAMES: usize = 4;
     let NodeSelector::Only(selected) = side else { return String::from("all other nodes") };
@@ -153,6 +154,7 @@ pub fn format_link_rule(
     });
     let slow = change.slowdown_percent.map(|hundredths| match hundredths {
         100 => String::from("normal speed"),
+        // `Number::ratio` takes millionths.
         slow => format!("{}× slowdown", Number::ratio(i64::from(slow) * 10_000).format()),
     });
     let parts = [
@@ -248,6 +250,7 @@ fn format_fault(fault: Fault) -> String {
         Fault::Partitioned { .. } => "network partitioned",
         Fault::Healed => "network healed",
         Fault::LinkRuleAdded { .. } => "link settings changed",
+        // Here and in `NodeCostChanged`, `before` and `after` are severity scores: higher is worse.
         Fault::DiskChanged { before, after } if after.0 > before.0 => {
             "disk becomes slower or less reliable"
         }

@@ -1,4 +1,4 @@
-//! Source edits, with undo and redo.
+//! Edits of the scenario's source text, with undo and redo.
 
 use super::Session;
 use crate::scenario::{Edit, LoadSource, When, apply_edit, rewrite};
@@ -28,7 +28,7 @@ impl Session {
         self.edit(&text);
     }
 
-    /// The fault list of the scenario's nemesis, if any.
+    /// The fault list of the scenario's `nemesis` (random fault injection) statement, if any.
     #[must_use]
     pub fn nemesis(&self) -> Option<String> {
         rewrite::nemesis_faults(&self.text)
@@ -76,7 +76,7 @@ impl Session {
             text.push('\n');
         }
         let line = format!("{:<8} {statement}\n", format!("at {now}"));
-        // Keep trailing expectations at the end of the source.
+        // Keep trailing expectations at the end of the source. `span.0` is a starting byte offset.
         let offset =
             self.script.scenario.expectations.first().map_or(text.len(), |e| e.span.0 as usize);
         let offset = if text.is_char_boundary(offset) { offset } else { text.len() };
@@ -84,6 +84,7 @@ impl Session {
             self.script.scenario.expectations.iter().all(|e| e.span.0 as usize >= offset)
                 && self.script.scenario.statements.iter().all(|s| (s.span.0 as usize) < offset);
         text.insert_str(if expectations_are_last { offset } else { text.len() }, &line);
+        // A cluster that only computes key placement simulates no machines and needs no more time.
         let has_machines = self.script.scenario.stores().any(|spec| spec.kind.lab().has_machines);
         if has_machines && now >= self.end() {
             text = apply_edit(&text, &Edit::End(now + RUN_EXTENSION), now);
@@ -100,6 +101,7 @@ impl Session {
             When::Start => false,
             When::At(at) => *at > now,
             When::Every { from, .. } => *from > now,
+            // `view` is the simulation state at the playback position.
             When::On { .. } => !self.view.has_fired(&self.script, *number),
         });
         let lines: Vec<u32> = planned.map(|(_, statement)| statement.line).collect();

@@ -1,4 +1,8 @@
 //! Queries over the trace: events, causal chains and timeline markers.
+//!
+//! A session holds two simulation instances: `self.view` is at the playback position, and the
+//! timeline's *frontier* is the furthest state computed. A *lane* is a row of the displayed
+//! timeline, and a *verdict* is the result of an `expect` line.
 
 use super::{EventCategory, EventView, MarkerView, Session, TimelineLane, TimelineLanes, describe};
 use crate::lab::{ExplanationStep, MessageMutation, TraceView};
@@ -70,7 +74,7 @@ impl Session {
             .filter_map(|seq| self.timeline.trace().get(seq));
         let matching = events.filter(|event| event.node == client);
         let views = matching.map(|event| describe::event_view(event, nodes));
-        // The script's request would duplicate the client's own invocation event.
+        // A request that the scenario injected would duplicate the client's own invocation event.
         let matching = views.filter(|view| {
             view.lane == TimelineLane::Operation && view.category != EventCategory::Requested
         });

@@ -1,4 +1,8 @@
 //! Executes scenario commands against a run.
+//!
+//! A node's full name may have a cluster prefix, as in `a.n1`; its *short name* is `n1`. The name
+//! `leader` stands for the current leaders, optionally of one cluster (`a.leader`) or replica group
+//! (`g1.leader`). `run.world` is the simulator, and `out` collects trace events.
 
 mod fault;
 mod network;
@@ -99,6 +103,7 @@ pub(super) fn execute(run: &mut Run, script: &Script, command: &Command, out: Ev
                 TopologyChange::Join(JoiningNode {
                     short_name: short_name,
                     name: name.into(),
+                    // The default weight of 1, in hundredths.
                     weight: 100,
                     is_voter: false,
                 })
@@ -134,7 +139,7 @@ pub(super) fn execute(run: &mut Run, script: &Script, command: &Command, out: Ev
         Command::Lab(targeted) => execute_lab_command(run, &resolver, targeted, out),
         Command::Traffic(spec) => start_traffic(run, script, spec, out),
         Command::StopTraffic(name) => stop_traffic(run, name, out),
-        // Already expanded into individual statements.
+        // A random fault schedule has already been expanded into individual statements.
         Command::Nemesis(_) => {}
         Command::Say(text) => run.emit_caption(text, out),
         Command::Stop => run.stop(out),
@@ -225,7 +230,7 @@ fn execute_placement_command(
         Command::Split { key, .. } => TopologyChange::Split(key.as_str().into()),
         Command::Merge { key, .. } => TopologyChange::Merge(key.as_str().into()),
         Command::Move { key, destination: node, .. } => {
-            // Static checks guarantee that a group here has exactly one node.
+            // The destination may name a set of nodes; static checks guarantee that it has only one.
             let nodes = scenario.resolve_nodes(node);
             let (_, short_name) = resolve_prefix(scenario, nodes.first().copied().unwrap_or(node));
             TopologyChange::Move { key: key.as_str().into(), to: short_name.into() }
@@ -306,6 +311,7 @@ pub(super) fn select_clusters(scenario: &Scenario, cluster_name: Option<&str>) -
 }
 
 /// Applies `change` for each named node to the clusters that its prefix selects.
+/// `change` receives the node's short name and its name as written.
 fn change_topology(
     run: &mut Run,
     script: &Script,
@@ -419,7 +425,8 @@ pub(super) fn start_traffic(
             KeyGenerator::from_list(rows, pattern, spec.distribution)
         }
     };
-    // Mean interval per client in microseconds; the rate is in millionths of an operation per second.
+    // Mean interval per client in microseconds. The rate is in millionths of an operation per
+    // second.
     let interval = match spec.think_time {
         Some(think_time) => u128::from(think_time.0),
         None => u128::from(spec.clients) * 1_000_000_000_000 / u128::from(spec.rate.max(1)),

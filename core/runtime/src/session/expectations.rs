@@ -1,4 +1,8 @@
 //! Evaluates a scenario's expectations during a run and produces verdicts with evidence.
+//!
+//! An assertion's *subject* is the name in parentheses, such as the cluster `a` in `moved(a)`. A
+//! lab may have one combined invariant, whose *conjuncts* are all its other invariants. An
+//! assertion is *vacuous* if nothing in the run exercised it.
 
 use super::metric_source::{MetricSource, Number};
 use super::run::Truncation;
@@ -78,6 +82,7 @@ impl ResolvedInvariant {
 
 #[derive(Clone, Debug, Default)]
 pub struct ExpectationChecker {
+    /// One per expectation; tracks its temporal operator, such as `always`.
     monitors: Vec<PropertyMonitor>,
     /// One entry per expectation; `None` for metric assertions.
     resolved: Rc<[Option<ResolvedInvariant>]>,
@@ -157,7 +162,7 @@ impl ExpectationChecker {
         }
     }
 
-    /// The conjuncts of expectation `number` that hold only vacuously, each with the reason.
+    /// The conjuncts of an expectation that hold only vacuously, each with the reason.
     #[must_use]
     pub fn untested_conjuncts(
         &self,
@@ -199,8 +204,7 @@ impl ExpectationChecker {
         found
     }
 
-    /// Evaluates expectation `number` on the current state alone. `None` if its subject does not
-    /// exist.
+    /// Evaluates an expectation on the current state alone. `None` if its subject does not exist.
     #[must_use]
     pub fn holds_now(&self, source: &MetricSource<'_>, number: usize) -> Option<bool> {
         let expectation = source.scenario.expectations.get(number)?;
@@ -228,6 +232,7 @@ impl ExpectationChecker {
         truncated: Option<Truncation>,
     ) -> Vec<Verdict> {
         let ended = ended && truncated.is_none();
+        let (_, last_seq) = self.last_observed;
         let assertions = self.resolved.iter().zip(&source.scenario.expectations);
         let pairs = self.monitors.iter().zip(assertions);
         pairs
@@ -236,9 +241,9 @@ impl ExpectationChecker {
                 let (mut monitor, resolved) = (monitor.clone(), resolved.as_ref());
                 let current = evaluate(source, &expectation.assertion, resolved);
                 if monitor.operator() == TemporalOperator::AtEnd {
-                    monitor.observe(source.now, self.last_observed.1, current == Some(true));
+                    monitor.observe(source.now, last_seq, current == Some(true));
                 }
-                let end = ended.then_some((source.now, self.last_observed.1));
+                let end = ended.then_some((source.now, last_seq));
                 let mut decision = monitor.decision(end);
                 if current.is_none() && ended {
                     // An expectation about a missing subject fails, negated or not.

@@ -1,4 +1,8 @@
 //! Tracks the intervals with an active fault, which charts shade.
+//!
+//! CPUs, disks and links have a *severity* score that grows as they get slower or less reliable. A
+//! score above the baseline counts as a fault. A *link rule* changes all links between two sets of
+//! nodes.
 
 use super::view_model::FaultInterval;
 use crate::lab::Process;
@@ -13,11 +17,11 @@ pub(super) struct FaultTracker {
     /// Crashed, halted or paused nodes.
     down_nodes: Vec<NodeId>,
     partitioned: bool,
-    /// Maps `(node, is_disk)` to the baseline and current cost of its CPU or disk.
+    /// Maps `(node, is_disk)` to the baseline and current severity of its CPU or disk.
     node_costs: BTreeMap<(NodeId, bool), (u32, u32)>,
     /// Number of link rules at time zero.
     initial_rules: u32,
-    /// One representative link per later rule, with its baseline cost and current profile.
+    /// One representative link per later rule, with its baseline severity and current profile.
     links: BTreeMap<(NodeId, NodeId), (u32, LinkProfile)>,
     pub(super) intervals: Vec<FaultInterval>,
 }
@@ -46,7 +50,7 @@ impl FaultTracker {
                 if now > Time::ZERO =>
             {
                 let key = (node, matches!(fault, Fault::DiskChanged { .. }));
-                let baseline = self.node_costs.get(&key).map_or(previous.0, |known| known.0);
+                let baseline = self.node_costs.get(&key).map_or(previous.0, |(baseline, _)| *baseline);
                 self.node_costs.insert(key, (baseline, current.0));
             }
             _ => {}

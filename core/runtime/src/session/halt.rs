@@ -1,31 +1,32 @@
-//! Interactive runs halt before an event that exceeds the execution budget, until the user lifts
-//! the limit.
+//! To keep the UI responsive, an event that exceeds its wall-clock time limit is interrupted and
+//! rolled back. An interactive run then halts just before that event until the user lifts the
+//! limit.
 
 use super::Session;
 use shardlab_base::Time;
 
 impl Session {
-    /// The time of the over-budget event, if the run has halted.
+    /// The simulated time of the event that exceeded the limit, if the run has halted.
     #[must_use]
     pub fn halted(&self) -> Option<Time> {
         self.timeline.halted()
     }
 
-    /// Whether playback has reached the halt.
+    /// Whether playback has reached the last microsecond before that event.
     #[must_use]
     pub fn is_at_halt(&self) -> bool {
         self.halted().is_some_and(|halt| self.now().0 + 1 >= halt.0)
     }
 
-    /// Disables the execution budget until the next edit and resumes any blocked seek.
+    /// Disables the time limit until the next edit and resumes a seek to a time beyond the halt.
     pub fn lift_time_limit(&mut self) {
         self.timeline.lift_time_limit();
         self.pending_seek = self.blocked_seek.take().or(self.pending_seek);
         self.revision += 1;
     }
 
-    /// If an event was interrupted, restores an earlier checkpoint and seeks toward `target`.
-    /// Returns whether it did.
+    /// If an event was interrupted, restores `view` (the simulation at the playback position) from
+    /// a checkpoint and seeks toward `target`. Returns whether it did.
     pub(super) fn roll_back_interrupted(&mut self, target: Time) -> bool {
         let was_interrupted = self.timeline.roll_back_interrupted(&self.view);
         if was_interrupted {

@@ -1,6 +1,10 @@
 //! Caches the key sets and initial placements of placement analyses.
 //!
-//! Generating and placing a million keys takes longer than a frame, so the cache is built
+//! A placement analysis is a cluster that only computes which node owns each key, without
+//! simulating the nodes. Its keys come from the scenario's `load` statements (`LoadSpec`).
+//! Clusters are identified by their index in `Scenario::clusters`.
+//!
+//! Generating and placing a million keys takes longer than a UI frame, so the cache is built
 //! incrementally, and entries unaffected by an edit are reused.
 
 use super::build::initial_weight;
@@ -13,7 +17,7 @@ use shardlab_placement::Strategy;
 use shardlab_placement::job::{InitialPlacement, PlacementInput, PlacementJob};
 use shardlab_placement::keys::KeySet;
 
-/// A cache that needs more work than this is built incrementally.
+/// A cache that needs more work units than this is built incrementally.
 const MAX_BLOCKING_WORK: u64 = 1_200_000;
 /// Work units to generate one key.
 const COST_PER_KEY: u64 = 8;
@@ -44,7 +48,7 @@ impl KeyCache {
     }
 
     fn keys(&self, loads: &[&LoadSpec]) -> Option<Rc<KeySet>> {
-        let is_match = |set: &&(Vec<LoadSpec>, _)| set.0.iter().eq(loads.iter().copied());
+        let is_match = |(specs, _): &&(Vec<LoadSpec>, _)| specs.iter().eq(loads.iter().copied());
         self.key_sets.iter().find(is_match).map(|(_, keys)| keys.clone())
     }
 
@@ -54,10 +58,13 @@ impl KeyCache {
         nodes: &WeightedNodes,
         keys: &Rc<KeySet>,
     ) -> Option<Rc<InitialPlacement>> {
-        let is_match = |cached: &&(Strategy, WeightedNodes, Rc<KeySet>, _)| {
-            cached.0 == *strategy && cached.1 == *nodes && Rc::ptr_eq(&cached.2, keys)
-        };
-        self.placements.iter().find(is_match).map(|(.., initial)| initial.clone())
+        let (.., initial) =
+            self.placements.iter().find(|(cached_strategy, cached_nodes, cached_keys, _)| {
+                cached_strategy == strategy
+                    && cached_nodes == nodes
+                    && Rc::ptr_eq(cached_keys, keys)
+            })?;
+        Some(initial.clone())
     }
 
     /// The initial input of a cluster's placement analysis. The key set is empty if not cached yet.
@@ -78,6 +85,7 @@ fn nodes(scenario: &Scenario, cluster: usize) -> WeightedNodes {
     names.map(|name| (name.as_str().into(), initial_weight(scenario, cluster, &name))).collect()
 }
 
+/// Indexes of the placement analyses, whose keys are all placed before the run starts.
 pub(super) fn precomputed_clusters(scenario: &Scenario) -> impl Iterator<Item = usize> {
     let clusters = scenario.clusters.iter().enumerate();
     clusters.filter(|(_, spec)| spec.kind.lab().is_precomputed).map(|(index, _)| index)

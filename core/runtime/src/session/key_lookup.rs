@@ -46,6 +46,7 @@ pub(super) fn locate_key(run: &Run, script: &Script, key: &str) -> Vec<KeyLookup
         });
     }
     let digest = md5(key.as_bytes());
+    // Ketama uses the digest's first four bytes; the remainder modulo 2^32 is its last four.
     let [a, b, c, d, .., w, x, y, z] = digest;
     let real_system = |system: &str, steps: Vec<(&'static str, String)>| KeyLookupView {
         system: String::from(system),

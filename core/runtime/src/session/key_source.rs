@@ -1,4 +1,4 @@
-//! Key sources for `load` statements: patterns, inline lists and CSV files.
+//! Key sources for `load` statements, which preload keys: patterns, inline lists and CSV files.
 
 use crate::client::pattern::KeyPattern;
 use crate::scenario::{LoadSource, LoadSpec, Scenario};
@@ -18,6 +18,9 @@ pub type Files = BTreeMap<String, Rc<[u8]>>;
 
 /// Keys beyond this limit in one file are ignored.
 pub const MAX_FILE_KEYS: usize = 2_000_000;
+
+/// Tells the streaming `ColumnReader` that no more input follows.
+const IS_LAST_CHUNK: bool = true;
 
 pub fn keys<'l>(load: &'l LoadSpec, files: &'l Files) -> impl Iterator<Item = Cow<'l, [u8]>> {
     let (mut pattern, mut listed, mut lines) = (None, [].iter(), None);
@@ -50,7 +53,7 @@ pub fn sample_file_keys(scenario: &Scenario, files: &Files) -> Vec<Key> {
         let mut rest = &bytes[..];
         // Bytes to skip between samples. Reading resumes at the next row boundary.
         let skipped = (bytes.len() / TARGET_SAMPLE_ROWS).saturating_sub(ESTIMATED_ROW_BYTES);
-        while let Some(cell) = reader.next(&mut rest, true) {
+        while let Some(cell) = reader.next(&mut rest, IS_LAST_CHUNK) {
             rows.push(Key::new(&String::from_utf8_lossy(cell)));
             if skipped > 0 {
                 let next = rest.iter().skip(skipped).position(|byte| *byte == b'\n');
@@ -97,7 +100,7 @@ impl LoadCursor {
                 {
                     self.text.clear();
                     let mut rest = &bytes[*offset..];
-                    let cell = column.next(&mut rest, true);
+                    let cell = column.next(&mut rest, IS_LAST_CHUNK);
                     let found = cell.map(|cell| self.text.extend_from_slice(cell)).is_some();
                     *offset = bytes.len() - rest.len();
                     found
@@ -155,6 +158,7 @@ impl KeyCollector {
                 return Some(core::mem::take(&mut self.set).finish());
             };
             if !self.set.push(key) {
+                // The key would exceed the set's byte limit, so drop the rest of this load.
                 self.cursor.skip_load();
             }
         }
@@ -173,6 +177,7 @@ impl LoadReader {
                     offset: 0,
                     column: Box::new(ColumnReader::new(bytes, column)),
                 },
+                // A missing file yields no keys, because `List` reads only from a list source.
                 None => Self::List,
             },
         }
@@ -197,7 +202,8 @@ pub fn key_set(scenario: &Scenario, cluster: &str, files: &Files) -> KeySet {
     }
 }
 
-/// The region and rack of a node.
+/// The region and rack of a node, as 1-based positions in `scenario.locations`; 0 if unspecified.
+/// The scenario may list the node by its short name (`n1`) or with its cluster (`a.n1`).
 #[must_use]
 pub fn node_location(scenario: &Scenario, short_name: &str, full_name: &str) -> FailureDomain {
     let mut location = FailureDomain::default();
@@ -215,7 +221,7 @@ const PROBE_BYTES: usize = 65_536;
 #[must_use]
 pub fn lacks_column(csv: &[u8], column: &str) -> bool {
     let mut head = &csv[..csv.len().min(PROBE_BYTES)];
-    ColumnReader::new(head, column).next(&mut head, true).is_none()
+    ColumnReader::new(head, column).next(&mut head, IS_LAST_CHUNK).is_none()
 }
 
 /// Each `(file, column)` that the scenario loads but the supplied file lacks.

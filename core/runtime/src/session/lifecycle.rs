@@ -1,4 +1,8 @@
 //! Opens, reloads and computes a session, either synchronously or incrementally.
+//!
+//! A session holds two simulation instances: the timeline's *frontier* computes ahead, and the
+//! *view* is at the playback position. Before the run starts, the initial keys and their placements
+//! are computed into the *key cache*. A `Script` is a scenario with its schedule and input files.
 
 use super::Session;
 use super::key_cache::{KeyCache, KeyCacheBuilder, Progress};
@@ -35,11 +39,12 @@ impl Session {
     /// Like `open`, with input files.
     #[must_use]
     pub fn open_with(labs: Registry, text: &str, files: Rc<Files>) -> Self {
-        Self::create(labs, text, files, &KeyCache::default(), (false, None))
+        let (incremental, budget) = (false, None);
+        Self::create(labs, text, files, &KeyCache::default(), (incremental, budget))
     }
 
-    /// Opens a scenario, deferring expensive work to `compute`. Placement analyses have no keys
-    /// until then; see `startup_progress`.
+    /// Opens a scenario, deferring expensive work to `compute`. Until then, clusters that analyze
+    /// key placement have no keys; see `startup_progress`.
     #[must_use]
     pub fn open_incremental(labs: Registry, text: &str) -> Self {
         Self::open_incremental_with(labs, text, Rc::default())
@@ -48,13 +53,15 @@ impl Session {
     /// Like `open_incremental`, with input files.
     #[must_use]
     pub fn open_incremental_with(labs: Registry, text: &str, files: Rc<Files>) -> Self {
-        Self::create(labs, text, files, &KeyCache::default(), (true, None))
+        let (incremental, budget) = (true, None);
+        Self::create(labs, text, files, &KeyCache::default(), (incremental, budget))
     }
 
     /// Like `open_incremental`, but halts before any event that exceeds `budget`. See `halted`.
     #[must_use]
     pub fn open_with_budget(labs: Registry, text: &str, budget: &'static ExecutionBudget) -> Self {
-        Self::create(labs, text, Rc::default(), &KeyCache::default(), (true, Some(budget)))
+        let incremental = true;
+        Self::create(labs, text, Rc::default(), &KeyCache::default(), (incremental, Some(budget)))
     }
 
     /// Opens another scenario that shares this session's files and key cache.
@@ -123,7 +130,8 @@ impl Session {
     #[must_use]
     pub fn seek_progress(&self) -> Option<Progress> {
         let target = self.pending_seek?;
-        // If the frontier is already past the target, the view is the run doing the work.
+        // A seek may be waiting for an expensive request to be precomputed: by the frontier or, if
+        // that is already past the target, by the view. Otherwise progress is simulated time.
         let preparation =
             self.timeline.frontier().prepare_progress().or_else(|| self.view.prepare_progress());
         let (done, total) = preparation
@@ -226,6 +234,7 @@ impl Session {
         }
         if !self.is_complete() {
             self.timeline.extend(&self.script, max_events);
+            // An event that exceeded the budget was interrupted midway, and must be undone.
             self.roll_back_interrupted(self.seek_target());
             self.advance_history_check();
             self.revision += 1;

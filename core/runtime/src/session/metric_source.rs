@@ -1,4 +1,9 @@
 //! Evaluates the scenario language's metrics by name.
+//!
+//! In `moved(a)`, `moved` is the metric's *keyword* and `a` its *subject*: a cluster, node, table
+//! or other named object. Each cluster belongs to a *lab*, a kind of system that may define metrics
+//! of its own. A *precomputed* lab, or placement analysis, assigns keys to nodes without simulating
+//! machines. A cluster's `ledger` tracks which nodes hold each key.
 
 use super::view_model::Role;
 use crate::client;
@@ -29,7 +34,7 @@ pub struct MetricSource<'r> {
 }
 
 fn contains_keyword(keywords: &[KeywordDoc], keyword: &str) -> bool {
-    keywords.iter().any(|(recorded, _)| *recorded == keyword)
+    keywords.iter().any(|(known, _)| *known == keyword)
 }
 
 #[must_use]
@@ -136,6 +141,7 @@ impl MetricSource<'_> {
         }
         let has_machines = clusters.is_empty() || kinds.clone().any(|kind| kind.lab().has_machines);
         match keyword {
+            // `touched` counts the partitions read by the query of the last `explain` statement.
             "touched" if per_cluster.iter().all(|m| m.scanned_partitions.is_none()) => return None,
             "touched" => {}
             // The remaining metrics need simulated machines.
@@ -194,10 +200,12 @@ impl MetricSource<'_> {
             "moved-bytes" => Number::bytes(sum(|m| m.common.ledger.copied().bytes)),
             "copied" => Number::count(sum(|m| m.common.ledger.copied().keys)),
             "balance" => {
-                Number::ratio(clusters.map(|index| self.balance(index).0).max().unwrap_or(0))
+                let max_to_mean = clusters.map(|index| self.balance(index)).map(|(ratio, _)| ratio);
+                Number::ratio(max_to_mean.max().unwrap_or(0))
             }
             "load-cv" => {
-                Number::ratio(clusters.map(|index| self.balance(index).1).max().unwrap_or(0))
+                let variation = clusters.map(|index| self.balance(index)).map(|(_, cv)| cv);
+                Number::ratio(variation.max().unwrap_or(0))
             }
             "keys" => Number::count(keys()),
             "bytes" => {
@@ -206,6 +214,7 @@ impl MetricSource<'_> {
                 };
                 Number::bytes(clusters.map(cluster_bytes).sum())
             }
+            // A whole cluster stores 100 % of its keys; fractions are in millionths.
             "share" => Number::fraction(1_000_000),
             "lost" => Number::count(sum(|m| m.common.ledger.lost())),
             "unavailable" => Number::count(sum(|m| m.common.ledger.peak_unavailable())),
@@ -224,7 +233,7 @@ impl MetricSource<'_> {
             "lost-messages" => Number::count(sum(|m| m.lost_messages)),
             "touched" => {
                 let touched = per_cluster.iter().filter_map(|m| m.scanned_partitions);
-                Number::count(touched.map(|touched| u64::from(touched.0)).sum())
+                Number::count(touched.map(|(scanned, _total)| u64::from(scanned)).sum())
             }
             _ => return None,
         })
@@ -239,7 +248,7 @@ impl MetricSource<'_> {
         clusters.into_iter().find_map(metric_in_cluster)
     }
 
-    /// A metric of one table, or summed over all.
+    /// A size before or after vertical partitioning, of one table or summed over all.
     fn table_metric(&self, keyword: &str, table_name: Option<&str>) -> Option<Number> {
         let tables = self.scenario.tables.iter();
         let tables: Vec<_> =
@@ -257,6 +266,7 @@ impl MetricSource<'_> {
             "read-after" => after(),
             "stored-before" => sum(&|t| t.table.bytes_stored(&t.table.unpartitioned())),
             "stored-after" => sum(&|t| t.table.bytes_stored(&t.effective_groups())),
+            // The remaining metric is `read-share`.
             _ => {
                 let millionths = fraction_millionths(after(), before());
                 return Some(Number { millionths, unit: DisplayUnit::Percent });
@@ -322,6 +332,7 @@ impl MetricSource<'_> {
                 let peak = loads.iter().map(|load| load.peak_queue_len).max()?;
                 Number::count(peak.into())
             }
+            // The remaining metric is `busy`, the CPU utilization.
             _ => {
                 let busy_time = loads.iter().map(|load| load.busy_time.0).max()?;
                 Number {
@@ -354,6 +365,7 @@ impl MetricSource<'_> {
             let recorded =
                 self.metrics.clusters().get(cluster)?.common.membership.get(&node).copied();
             let number = self.nodes.get(node)?.short_name.strip_prefix('n')?.parse::<u32>().ok()?;
+            // Without a recorded join or leave, the members are the initial nodes `n1`, `n2`, ….
             Some(spec.kind.lab().uses_placement && recorded.unwrap_or(number <= spec.common.nodes))
         };
         let key_counts =

@@ -1,4 +1,8 @@
 //! Metric values and series for display.
+//!
+//! A session holds two simulation instances: `view` is at the playback position, and the frontier
+//! is at the furthest time simulated so far. A metric's subject is the cluster or table that it is
+//! restricted to, such as `b` in `moved(b)`.
 
 use super::metric_source;
 use super::run::Run;
@@ -43,8 +47,8 @@ impl Session {
         let is_multi_cluster = scenario.cluster_names().count() > 1;
         let mut views = Vec::new();
         for (keyword, description) in scenario::keywords::metrics(scenario.labs) {
-            // Available only by name: a whole cluster's share is always 100%, and every disk has a
-            // queue.
+            // These are not listed, but a scenario can still refer to them. A whole cluster's
+            // `share` is always 100%, and the queue metrics would appear in every scenario.
             if matches!(keyword, "share" | "disk-queue" | "nic-queue") {
                 continue;
             }

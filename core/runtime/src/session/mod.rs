@@ -5,6 +5,9 @@
 //! playback position. Both are runs of the same script, so seeking backward restores a checkpoint
 //! and replays from it. Every user action is an edit of the source.
 //!
+//! A *lab* implements one kind of cluster, such as Raft or SQL. A run *halts* before an event that
+//! exceeds the execution budget, the time for which it may block the UI.
+//!
 //! Invariant: a session has no UI dependency and no callback except the execution budget's clock.
 //! `Session::revision` increases whenever a view model may have changed.
 
@@ -84,6 +87,7 @@ pub struct Session {
     script: Script,
     diagnostics: Vec<Diagnostic>,
     timeline: Timeline,
+    /// The simulation state at the playback position.
     view: Run,
     revision: u64,
     undo_stack: Vec<String>,
@@ -100,7 +104,7 @@ pub struct Session {
     history_requested: bool,
     /// Whether long work is split up so that the UI can render in between.
     incremental: bool,
-    /// Present until the key cache is complete.
+    /// Present while the initial keys and their placements are still being computed.
     cache_builder: Option<KeyCacheBuilder>,
     /// A seek target that has not been reached yet.
     pending_seek: Option<Time>,

@@ -35,7 +35,7 @@ impl Session {
         let is_target = |cluster: usize| target.is_none_or(|target| target == cluster);
         let number = |short_name: &str| short_name.strip_prefix('n')?.parse::<u32>().ok();
         let mut highest = 0;
-        for (_, spec) in scenario.clusters.iter().enumerate().filter(|it| is_target(it.0)) {
+        for (_, spec) in scenario.clusters.iter().enumerate().filter(|(index, _)| is_target(*index)) {
             highest = highest.max(spec.kind.capabilities().nodes(&spec.common));
         }
         for statement in &scenario.statements {
@@ -50,6 +50,7 @@ impl Session {
                 }
             }
         }
+        // The frontier is the furthest state simulated, which may be ahead of the playback time.
         for node in self.timeline.frontier().nodes.all().iter().filter(|it| is_target(it.cluster)) {
             highest = highest.max(number(&node.short_name).unwrap_or(0));
         }

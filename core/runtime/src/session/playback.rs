@@ -1,4 +1,11 @@
 //! Playback: advancing, seeking and single-stepping.
+//!
+//! A session holds two instances of the simulation. The timeline's *frontier* runs ahead, recording
+//! the trace and checkpoints; `view` replays from those checkpoints to the playback position.
+//!
+//! In *incremental* mode, long computations are split up so that the UI can render in between.
+//! *Work* measures the computation within events, such as ring points examined. A run *halts*
+//! before an event that exceeds its execution budget, and playback cannot pass that time.
 
 use super::timeline::StepBudget;
 use super::{Session, Truncation};
@@ -57,6 +64,7 @@ impl Session {
 
     /// Advances playback. A pending seek to a later time takes precedence.
     pub fn advance(&mut self, duration: Duration) {
+        // Playback waits until the scenario's keys are cached and the clusters are set up.
         if self.cache_builder.is_none() && !self.is_starting() {
             self.replay_to((self.now() + duration).max(self.seek_target()));
         }
@@ -79,6 +87,8 @@ impl Session {
             self.pending_seek = Some(target);
             return;
         }
+        // Remember a target that lies beyond the halt. Continuing a pending seek to a time before
+        // the halt must not clear it.
         if self.pending_seek != Some(target) || self.halted().is_some_and(|halt| halt <= target) {
             self.blocked_seek = self.halted().filter(|halt| *halt <= target).and(Some(target));
         }
@@ -89,6 +99,7 @@ impl Session {
         };
         let budget = self.seek_budget();
         let is_computed = self.timeline.extend_to(&self.script, target, budget);
+        // An over-budget event is interrupted midway, so its partial effects must be undone.
         if self.roll_back_interrupted(target) {
             return;
         }
@@ -175,6 +186,7 @@ impl Session {
         }
         let seq = self.view.world.seq();
         let start = self.timeline.checkpoint_before(seq).clone();
+        // One step may emit several events, so replay a copy to find where the last step began.
         let mut boundary = start.world.seq();
         let mut probe = start.clone();
         let mut discarded = Vec::new();

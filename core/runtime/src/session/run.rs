@@ -1,5 +1,12 @@
 //! One run of a scenario: the simulated world, its position in the script, and its observers.
 //!
+//! The script is the scenario's statements, arranged into a schedule and triggers. A trigger is an
+//! `on` statement, which runs when a matching event occurs.
+//!
+//! A placement analysis computes the owners of many keys without simulating messages. That can take
+//! longer than a browser frame, so its machine *prepares* such a request in slices before the
+//! request is delivered. The effort is counted in work units (see `Run::work`).
+//!
 //! Invariant: a clone of a `Run` is a checkpoint and continues exactly as the original would.
 
 use super::build;
@@ -61,7 +68,7 @@ pub const MAX_PLACEMENT_COST: u64 = crate::scenario::MAX_PLACEMENT_COST;
 const WORK_PER_STEP: u64 = 250_000;
 /// Work units that take about as long as one event.
 const WORK_PER_EVENT: u64 = 64;
-/// Work units that take about as long as processing one row.
+/// Work units that take about as long as processing one SQL row.
 const WORK_PER_ROW: u64 = 8;
 
 /// Records that a run hit a resource limit before its end.
@@ -111,7 +118,7 @@ pub struct Run {
     pub checker: ExpectationChecker,
     /// Kept for nodes that join later.
     pub clock_overrides: Vec<ClockOverride>,
-    /// The current caption and its start time.
+    /// The start time and text of the narration set by the latest `caption` statement.
     pub caption: Option<(Time, Rc<str>)>,
     /// Set once the run has ended.
     pub ended: Option<Time>,
@@ -119,7 +126,7 @@ pub struct Run {
     pub truncated: Option<Truncation>,
     /// The most recently loaded keys, whose allocations clients share.
     pub(super) loaded_keys: Rc<[Key]>,
-    /// The nodes that `leader` last resolved to.
+    /// The nodes that the scenario's node alias `leader` last resolved to.
     pub(super) resolved_leaders: Vec<NodeId>,
     /// The nodes that names such as `g1.leader` last resolved to.
     pub(super) resolved_group_leaders: Vec<(String, NodeId)>,
@@ -134,7 +141,8 @@ pub struct Run {
     /// Requests awaiting incremental preparation. The first is in progress.
     deferred_requests: VecDeque<(NodeId, Request)>,
     work: u64,
-    /// Row work reported through the execution budget. Affects only time slicing, never results.
+    /// Work spent on SQL rows, as counted by `Script::budget`. Affects only how the computation is
+    /// sliced into frames, never its results.
     row_work: u64,
 }
 

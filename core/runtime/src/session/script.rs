@@ -30,11 +30,12 @@ pub struct Script {
     pub scenario: Scenario,
     /// Timed statements in order, with repetitions expanded.
     pub schedule: Vec<ScheduledStatement>,
-    /// Indexes of the `on` statements.
+    /// Indexes of the statements that run when an event occurs (`When::On`).
     pub triggers: Vec<u32>,
     pub end: Time,
     /// Input files for `load` statements.
     pub files: Rc<Files>,
+    /// Precomputed keys and their initial placements, for the placement lab.
     pub key_cache: Rc<KeyCache>,
     /// Real-time limit per event, for interactive sessions.
     pub budget: BudgetRef,
@@ -90,8 +91,8 @@ impl Script {
         self.scenario.statements.get(index as usize)
     }
 
-    /// The untimed statements with their indexes, excluding settings already applied while building
-    /// the world.
+    /// The untimed statements with their indexes, excluding environment settings and node weights,
+    /// which are applied while the simulation is built.
     pub fn initial_statements(&self) -> impl Iterator<Item = (u32, &Statement)> {
         let all = (0..).zip(&self.scenario.statements);
         all.filter(|(_, statement)| {

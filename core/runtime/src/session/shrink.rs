@@ -1,11 +1,12 @@
 //! Minimizes a failing scenario, in the style of delta debugging (Zeller and Hildebrandt, 2002).
 //!
-//! Expands the nemesis, removes statements in chunks of halving size, shortens the run, and finally
-//! reduces counts. Works in steps so that the UI can show progress and cancel.
+//! Expands the `nemesis` (random faults) into explicit statements, removes statements in chunks of
+//! halving size, shortens the run, and finally reduces counts. Works in steps so that the UI can
+//! show progress and cancel.
 //!
 //! A candidate must match the original `FailureSignature`, not merely fail the same expectation:
 //! removing all clients would fail any throughput bound. Passing expectations must still pass, and
-//! a recovery statement stays as long as its fault does (see `recovery`).
+//! a recovery statement such as `restart` stays as long as its fault does (see `recovery`).
 
 mod failure;
 pub mod recovery;
@@ -26,13 +27,14 @@ use shardlab_base::Time;
 #[derive(Clone, Debug)]
 pub struct Shrinker {
     labs: Registry,
+    /// The lines of the smallest failing scenario so far.
     best: Vec<String>,
     /// Maps each recovery line in `best` to the lines of the faults it undoes.
     recoveries: BTreeMap<usize, Vec<usize>>,
     expectation: String,
     stage: Stage,
     attempts: u32,
-    /// Decision time and end time of the best scenario's run.
+    /// When the expectation failed in the best scenario's run, and when that run ended.
     decision_and_end: Option<(Time, Time)>,
     /// The failure to preserve; `None` before the first run.
     failure: Option<FailureSignature>,

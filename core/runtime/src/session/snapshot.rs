@@ -1,4 +1,6 @@
 //! Builds view models from the current state of a run.
+//!
+//! `run.world` is the simulator, and a cluster's `ledger` records which nodes hold each key.
 
 use super::run::Run;
 use super::script::Script;
@@ -18,6 +20,9 @@ use shardlab_base::text::bidi::isolate_rtl;
 use shardlab_base::{Duration, NodeId, Time};
 use shardlab_placement::Strategy;
 use shardlab_sim::{InFlightMessage, NodeSelector, PowerState};
+
+/// Weights and slowdown factors are in hundredths.
+const DEFAULT_WEIGHT: u32 = 100;
 
 #[must_use]
 pub fn snapshot(run: &Run, script: &Script) -> Snapshot {
@@ -124,7 +129,7 @@ fn nodes(run: &Run, maps: &[Option<PlacementView>]) -> Vec<NodeSnapshot> {
                 power: run.world.power(id),
                 member_status: status,
                 may_leave: member.is_some_and(|member| member.may_leave),
-                weight: member.map_or(100, |member| member.weight),
+                weight: member.map_or(DEFAULT_WEIGHT, |member| member.weight),
                 keys: usage.keys,
                 bytes: usage.bytes,
                 share: member.map_or(0, |member| member.share),
@@ -136,6 +141,7 @@ fn nodes(run: &Run, maps: &[Option<PlacementView>]) -> Vec<NodeSnapshot> {
                     .cpu_load(id)
                     .map_or(0, |load| utilization(load.busy_time, run.now())),
                 fault_labels: fault_labels(run, id, cost(id), peer_cost),
+                // A factor of 100 is normal speed.
                 slowed: run.world.network().slowdown(id) != 100,
                 badges: run.world.machine(id).map_or_else(Vec::new, |process| process.badges()),
                 state: state(run, id),
@@ -144,8 +150,8 @@ fn nodes(run: &Run, maps: &[Option<PlacementView>]) -> Vec<NodeSnapshot> {
         .collect()
 }
 
-/// Labels for a node's hardware faults. `cost` is its per-message cost and `peer_cost` the lowest
-/// in its cluster.
+/// Labels for a node's hardware faults. `cost` is its CPU time per message in microseconds, and
+/// `peer_cost` the lowest in its cluster.
 fn fault_labels(run: &Run, node: NodeId, cost: u64, peer_cost: u64) -> Vec<String> {
     // Slowdown factors are in hundredths: 100 is normal speed.
     let relative_cost = cost.saturating_mul(100).checked_div(peer_cost).unwrap_or(0).max(100);
@@ -246,6 +252,7 @@ pub fn message_paths(run: &Run) -> Vec<MessagePathView> {
 fn partitions(run: &Run) -> Vec<NetworkPartitionView> {
     let nodes = |side: &NodeSelector| match side {
         NodeSelector::Only(nodes) => nodes.clone(),
+        // In the view, an empty side stands for all nodes that are not on the other side.
         NodeSelector::AllExcept(_) => Vec::new(),
     };
     let partitions = run.world.network().partitions().iter();

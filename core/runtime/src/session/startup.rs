@@ -1,5 +1,7 @@
 //! Incremental startup of a run: preloads disks, starts nodes and records the loaded keys in the
 //! metrics. A million replicated keys take seconds, so the UI must be able to render in between.
+//!
+//! Work units estimate real CPU cost; they bound how much one call of `step` does.
 
 use super::build::{EventBuffer, execute_initial_statements};
 use super::key_source::{LoadCursor, loads_of};
@@ -14,7 +16,7 @@ use alloc::vec::Vec;
 use shardlab_base::NodeId;
 use shardlab_storage::{Batch, Item, Value};
 
-/// Key limit per load for simulated clusters. Placement analyses allow more.
+/// Key limit per `load` statement for clusters whose nodes are simulated and store the keys.
 const MAX_SIMULATED_KEYS: usize = 1_000_000;
 /// Items per preloaded batch.
 const BATCH_SIZE: usize = 50_000;
@@ -40,7 +42,8 @@ enum Stage {
     Assign { cluster: usize, cursor: LoadCursor, items: BTreeMap<NodeId, Vec<Item>> },
     /// Writing batches to disk, from this index on.
     Preload(usize),
-    /// Observing the startup events: next event index and cascade count.
+    /// Passing the startup events to the metrics and triggers, from index `next_event` on.
+    /// `cascade_len` counts the statements that they have triggered so far.
     Observe { next_event: usize, cascade_len: u32 },
 }
 
@@ -154,6 +157,8 @@ impl Startup {
 
     /// Starts all nodes, traces the preloaded batches and executes the untimed statements.
     fn start_nodes(&self, run: &mut Run, script: &Script, out: EventBuffer<'_>) {
+        // Some labs put their initial items in the node's configuration. `NodeId::WORLD` marks a
+        // batch that comes from no node.
         let mut preloaded = Vec::new();
         for node in (0..run.world.len() as u32).map(NodeId) {
             if let Some(items) = run.world.config(node).and_then(|config| config.preloaded()) {

@@ -14,10 +14,11 @@ use shardlab_base::text::quantity::parse_quantity;
 #[derive(Clone, Debug)]
 pub struct ParameterSweep {
     labs: Registry,
-    /// The variants, as `(parameter value, source)`.
+    /// The variants, as `(parameter value, scenario text)`.
     scenarios: Vec<(String, String)>,
     next: usize,
     running: Option<Session>,
+    /// Contents of the input files that the scenario names.
     files: Rc<Files>,
 }
 
@@ -28,10 +29,10 @@ pub struct SweepPoint {
     pub value: String,
     /// The value in its base unit (microseconds for durations), if numeric.
     pub amount: Option<f64>,
-    /// The variant's source.
+    /// The variant's scenario text.
     pub text: String,
     pub metrics: Vec<MetricView>,
-    /// A message, if the run was truncated.
+    /// The reason why the run stopped early, if it did.
     pub truncation: Option<String>,
 }
 
@@ -85,6 +86,7 @@ impl ParameterSweep {
             return None;
         }
         let amount = parse_quantity(value).map(|quantity| {
+            // Millionths of a second are already microseconds.
             let scale =
                 if quantity.unit == shardlab_base::text::quantity::Unit::Time { 1.0 } else { 1e6 };
             quantity.millionths as f64 / scale

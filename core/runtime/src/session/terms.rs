@@ -6,17 +6,22 @@ use alloc::vec::Vec;
 use shardlab_base::{NodeId, NodeTable, Time};
 use shardlab_sim::{Event, Fault, SimEventKind};
 
-/// Later terms are dropped; the timeline could not show them distinctly.
+/// Terms beyond this count are dropped; the timeline could not show them distinctly.
 const MAX_TERMS: usize = 1_000;
+
+#[derive(Clone, Copy, Debug)]
+struct TracePosition {
+    seq: u32,
+    at: Time,
+}
 
 #[derive(Clone, Debug)]
 struct Term {
     cluster: usize,
     term: u32,
     leader: NodeId,
-    /// Sequence number and time of the election; `ended` has the same form.
-    began: (u32, Time),
-    ended: Option<(u32, Time)>,
+    began: TracePosition,
+    ended: Option<TracePosition>,
 }
 
 /// Terms in order of election.
@@ -26,7 +31,7 @@ pub(super) struct LeaderTerms(Vec<Term>);
 impl LeaderTerms {
     /// Returns true if the event ends a node's leadership.
     pub(super) fn record_event(&mut self, event: &Event<Process>, nodes: &NodeTable) -> bool {
-        let position = (event.seq, event.at);
+        let position = TracePosition { seq: event.seq, at: event.at };
         match &event.kind {
             SimEventKind::Traced(traced) => {
                 let Some(change) = traced.leadership_change() else { return false };
@@ -52,7 +57,7 @@ impl LeaderTerms {
         }
     }
 
-    fn end(&mut self, node: NodeId, position: (u32, Time)) -> bool {
+    fn end(&mut self, node: NodeId, position: TracePosition) -> bool {
         let open = self.0.iter_mut().rev().find(|term| term.leader == node);
         let Some(term) = open.filter(|term| term.ended.is_none()) else { return false };
         term.ended = Some(position);
@@ -61,9 +66,9 @@ impl LeaderTerms {
 
     /// Discards the effects of all events from sequence number `len` on.
     pub(super) fn truncate(&mut self, len: u32) {
-        self.0.retain(|term| term.began.0 < len);
+        self.0.retain(|term| term.began.seq < len);
         for term in &mut self.0 {
-            term.ended = term.ended.filter(|ended| ended.0 < len);
+            term.ended = term.ended.filter(|ended| ended.seq < len);
         }
     }
 
@@ -73,9 +78,9 @@ impl LeaderTerms {
             term: term.term,
             leader: term.leader,
             name: nodes.name(term.leader),
-            from: term.began.1,
-            until: term.ended.map(|ended| ended.1),
-            seq: term.began.0,
+            from: term.began.at,
+            until: term.ended.map(|ended| ended.at),
+            seq: term.began.seq,
         });
         terms.collect()
     }

@@ -1,6 +1,8 @@
 //! Chart data: latency and per-node load in time buckets.
 //!
 //! Derived from the trace lazily and incrementally, so runs without charts pay nothing.
+//! The data covers the run up to the timeline's frontier, the furthest state simulated so far,
+//! regardless of the playback position.
 
 use super::Session;
 use super::fault_intervals::FaultTracker;
@@ -31,15 +33,15 @@ pub(super) struct TimeSeries {
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct ClusterLatency {
-    /// Scheduled start, kind and retry flag of each pending operation. Measuring from the scheduled
-    /// start avoids coordinated omission.
+    /// Scheduled start, kind and retry flag of each pending operation, by client and operation
+    /// number. Measuring from the scheduled start avoids coordinated omission.
     pending: BTreeMap<(NodeId, u32), (Time, OpKind, bool)>,
     overall: Histogram,
     /// Operations that succeeded only after a retry.
     retried: u64,
     buckets: Vec<Histogram>,
     failed: Vec<u32>,
-    /// Completion time and latency, in time order. Unanswered operations have no latency.
+    /// Completion time and latency, in time order. Failed operations have no latency.
     pub(super) completed: Vec<(Time, Option<Duration>)>,
 }
 
@@ -84,6 +86,7 @@ impl TimeSeries {
                             .attempt_outcome()
                             .and_then(|attempt| cluster.record_outcome(event.at, index, attempt)),
                     };
+                    // Attribute the operation to the node whose reply completed it.
                     let cause = || trace.get(event.cause).map(|event| &event.kind);
                     if let Some(latency) = latency
                         && let Some(SimEventKind::Delivered { from }) = cause()
@@ -171,6 +174,7 @@ impl ClusterLatency {
         let p99 = self.overall.quantile(990);
         let is_near_timeout =
             p99 >= timeout && p99.0 <= timeout.0.saturating_add(timeout.0 / TIMEOUT_MARGIN_DIVISOR);
+        // Retries can determine p99 only if at least 1% of the operations needed one.
         (is_near_timeout && self.retried * 100 >= self.overall.total()).then_some(timeout)
     }
 }
@@ -179,8 +183,13 @@ impl ClusterLatency {
 const TIMEOUT_MARGIN_DIVISOR: u64 = 8;
 
 impl Session {
-    /// Whether the scenario is mainly a comparison: it has a sweep, a lab that leads with metrics,
-    /// or several clusters under traffic or placement analysis that outnumber its captions.
+    /// Whether the scenario is mainly a comparison of metrics rather than a narrated walkthrough.
+    /// That is the case if any of these holds:
+    ///
+    /// - It has a parameter sweep (`vary`).
+    /// - One of its labs asks for metrics to be shown first.
+    /// - It has several key-holding clusters (`stores`), more than it has captions, and they either
+    ///   receive traffic or only compute key placement before the run (`is_precomputed`).
     #[must_use]
     pub fn is_comparison(&self) -> bool {
         let scenario = &self.script.scenario;
@@ -212,6 +221,7 @@ impl Session {
     pub fn latencies(&self) -> Vec<LatencyView> {
         let names = self.script.scenario.cluster_names();
         let clusters = names.zip(&self.time_series.clusters).enumerate();
+        // `common.timeout` is the pair of per-attempt timeout and overall deadline.
         let timeout =
             |cluster| self.script.scenario.cluster(cluster).map(|spec| spec.common.timeout.0);
         let active = clusters
@@ -280,6 +290,7 @@ impl Session {
     }
 }
 
+/// p50, p99 and p99.9; `None` for an empty histogram.
 pub(super) fn percentiles(histogram: &Histogram) -> Option<[Duration; 3]> {
     (histogram.total() > 0).then(|| [500, 990, 999].map(|per_mille| histogram.quantile(per_mille)))
 }

@@ -1,4 +1,11 @@
 //! The computed part of a run: its trace, timeline markers and checkpoints.
+//!
+//! A `Run` is a complete simulation state. The *frontier* is the furthest one computed, the *view*
+//! is the one at the user's playback position, and checkpoints are copies from which seeks replay.
+//!
+//! *Work* (`Run::work`) counts computation within events, such as hash ring probes. *Progress* is
+//! the event count plus the work converted to events. The *execution budget* is a separate time
+//! limit on a single event, which keeps the page from freezing.
 
 use super::describe::{event_view, format_link_rule, format_partition};
 use super::run::Run;
@@ -22,7 +29,7 @@ pub struct Timeline {
     checkpoints: Vec<Run>,
     markers: Markers,
     events: Vec<Event<Process>>,
-    /// Present until startup completes.
+    /// Incremental setup of the clusters before the run; `None` once it completes.
     startup: Option<Startup>,
     halt: Halt,
     /// Set when the caller will not seek backward.
@@ -126,7 +133,8 @@ impl Timeline {
         }
         budget.inspect(|budget| budget.begin());
         let has_begun = startup.step(&mut self.frontier, script, work, &mut self.events);
-        if budget.is_some_and(ExecutionBudget::end) {
+        let is_over_budget = budget.is_some_and(ExecutionBudget::end);
+        if is_over_budget {
             *self = Self { halt: Halt::Before(Time::ZERO), ..Self::unstarted(script) };
             return false;
         }
@@ -241,12 +249,14 @@ impl Timeline {
     fn extend_by_one(&mut self, script: &Script) -> bool {
         let budget = self.active_budget(script).inspect(|budget| budget.begin());
         let running = self.frontier.step(script, &mut self.events);
-        if budget.is_some_and(ExecutionBudget::end) {
+        let is_over_budget = budget.is_some_and(ExecutionBudget::end);
+        if is_over_budget {
             self.events.clear();
             self.halt = Halt::Interrupted(self.frontier.now());
             return false;
         }
         self.record();
+        // A node "prepares" an expensive request over several steps; no checkpoint is taken midway.
         if !self.skip_checkpoints && !self.frontier.is_preparing() && self.should_checkpoint(script)
         {
             self.checkpoint(script);
@@ -278,8 +288,9 @@ impl Timeline {
         let events = u64::from(frontier.world.seq().saturating_sub(last.world.seq()));
         let (elapsed, remaining) =
             (frontier.now().since(last.now()), script.end.since(frontier.now()));
-        // The number of further events that this gap allows for. Runs on every event, so avoids
-        // division.
+        // `headroom` is the further progress that the checkpoint limit covers at this spacing. A
+        // checkpoint is due if the run should end within it, by the event cap or at the current
+        // event rate. This runs on every event, so it avoids division.
         let Some(headroom) =
             (gap * (checkpoint_limit(script) as u64 - 1)).checked_sub(frontier.progress())
         else {
@@ -398,7 +409,7 @@ impl Timeline {
         &self.markers.rejections
     }
 
-    /// The latest fault, trace event or caption marker at or before `time`.
+    /// The latest fault, protocol event or caption marker at or before `time`.
     #[must_use]
     pub fn last_marker(&self, time: Time) -> Option<&MarkerView> {
         let lanes = [&self.markers.faults, &self.markers.protocol_events, &self.markers.captions];
@@ -482,6 +493,7 @@ impl Markers {
         };
         let is_recovery = match event.kind {
             SimEventKind::Fault(Fault::Started | Fault::Resumed | Fault::Healed) => true,
+            // `before` and `after` are severity scores; lower is healthier.
             SimEventKind::Fault(
                 Fault::NodeCostChanged { before, after } | Fault::DiskChanged { before, after },
             ) => after.0 < before.0,
@@ -493,7 +505,7 @@ impl Markers {
             _ => false,
         };
         let marker =
-            MarkerView { at: view.at, seq: Some(view.seq), text, is_recovery: is_recovery };
+            MarkerView { at: view.at, seq: Some(view.seq), text, is_recovery };
         let rejected = matches!(&event.kind, SimEventKind::Traced(traced) if traced.marker() == TimelineMarker::Rejected);
         if rejected && self.rejections.len() < MAX_MARKERS {
             self.rejections.push(marker.clone());

@@ -1,4 +1,8 @@
 //! A session's verdicts and checked client histories.
+//!
+//! A verdict is the result of one expectation, an `expect` statement of the scenario. Verdicts are
+//! evaluated at the frontier, the furthest simulation state computed. A run is truncated if a
+//! resource limit ended it early. In incremental mode, work is split to keep the page responsive.
 
 use super::history::{CheckedHistory, HistoryChecker};
 use super::metric_source::MetricSource;
@@ -71,13 +75,13 @@ impl Session {
         verdicts
     }
 
-    /// The conjuncts of expectation `number` that hold only vacuously, with reasons. Empty until
-    /// the run ends.
+    /// The parts of the expectation at `index` that hold only vacuously, as (invariant, reason).
+    /// Empty until the run ends.
     #[must_use]
-    pub fn untested_conjuncts(&self, number: usize) -> Vec<(&'static str, &'static str)> {
+    pub fn untested_conjuncts(&self, index: usize) -> Vec<(&'static str, &'static str)> {
         let frontier = self.timeline.frontier();
         match frontier.ended {
-            Some(_) => frontier.checker.untested_conjuncts(&self.metric_source(frontier), number),
+            Some(_) => frontier.checker.untested_conjuncts(&self.metric_source(frontier), index),
             None => Vec::new(),
         }
     }

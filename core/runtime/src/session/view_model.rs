@@ -2,6 +2,8 @@
 //!
 //! These are owned values that describe state, never presentation: no colors, positions or pixel
 //! sizes.
+//!
+//! The *frontier* is the latest time simulated so far, which may be ahead of the time displayed.
 
 pub use crate::lab::{MemberStatus, StreamView};
 use alloc::string::String;
@@ -82,7 +84,7 @@ pub struct NodeSnapshot {
     pub member_status: MemberStatus,
     /// Whether the node can be decommissioned.
     pub may_leave: bool,
-    /// In hundredths.
+    /// Placement weight, in hundredths.
     pub weight: u32,
     pub keys: u64,
     pub bytes: u64,
@@ -150,6 +152,7 @@ pub struct NetworkPartitionView {
     pub one_way: bool,
 }
 
+/// Narration from a scenario's `caption` statement.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct CaptionView {
     pub at: Time,
@@ -195,6 +198,7 @@ pub struct EventView {
     pub text: String,
 }
 
+/// A labelled point on the timeline.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct MarkerView {
     pub at: Time,
@@ -215,7 +219,7 @@ pub struct TimelineLanes {
     pub captions: Vec<MarkerView>,
     /// Leader terms in order of election.
     pub terms: Vec<LeaderTermView>,
-    /// Operation counts per time bucket, from zero to the end of the script.
+    /// Operation counts per time bucket, from zero to the end of the scenario.
     pub operations: Vec<OperationBar>,
     /// Bucket width.
     pub bucket_width: Duration,
@@ -351,13 +355,13 @@ pub struct LatencyView {
     pub closed_loop: bool,
 }
 
-/// A cluster's operation statistics on either side of a split time.
+/// A cluster's operation statistics before and after a chosen time.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct BeforeAfterView {
     pub name: String,
-    /// Operations completed before the split.
+    /// Operations completed before that time.
     pub before: PeriodStats,
-    /// Operations completed between the split and the frontier.
+    /// Operations completed between that time and the frontier.
     pub after: PeriodStats,
 }
 

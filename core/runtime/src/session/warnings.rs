@@ -3,6 +3,9 @@
 //!
 //! Statically detectable cases are reported by `scenario::no_effect`. These depend on run state,
 //! such as whether a message was in flight or a leader existed.
+//!
+//! A *nemesis* statement generates random faults, which share its source line. The *frontier* is
+//! the simulation instance that has run furthest, here to the end.
 
 use super::Session;
 use super::metric_source::DisplayUnit;
@@ -19,7 +22,8 @@ use shardlab_sim::{MessageFault, SimEventKind};
 
 const MAX_WARNINGS: usize = 100;
 
-/// An administrative command to one cluster. `goal` is `None` if its target node does not exist.
+/// An administrative command to one cluster. `goal` is the change that it should bring about, or
+/// `None` if its target node does not exist.
 struct IssuedCommand<'s> {
     statement: &'s Statement,
     cluster: usize,
@@ -62,7 +66,7 @@ impl Session {
             };
             let number = source.evaluate(metric);
             if !parts.any(is_share) {
-                // A share of 200% or more is almost certainly a missing `%`.
+                // Bounds are in millionths. A share of 200% or more almost certainly lacks its `%`.
                 if number.is_some_and(|it| it.unit == DisplayUnit::Percent) && bound >= 2_000_000 {
                     let (keyword, bound) = (&metric.keyword, bound / 1_000_000);
                     let message = format!(
@@ -134,8 +138,9 @@ impl Session {
         all.filter(|it| matches!(it.command, Command::Nemesis(_))).map(|it| it.line).collect()
     }
 
-    /// A rejection carries no source line. Attributes it to the statement of the last second that
-    /// shares the most node and group names with the rejected command, or else to the latest one.
+    /// Warns about rejected commands. A rejection carries no source line, so it is attributed to the
+    /// statement, executed within the preceding second, that shares the most node and group names
+    /// with the rejected command, or else to the latest statement.
     fn warn_rejected(&self, warnings: &mut Vec<Diagnostic>) {
         let rejections = self.timeline.rejections();
         if rejections.is_empty() {
@@ -166,6 +171,7 @@ impl Session {
                     let source =
                         self.text.get(statement.span.0 as usize..statement.span.1 as usize);
                     let words = source.filter(|_| is_recent).unwrap_or_default().split_whitespace();
+                    // Node and group names end in a digit, as in `n3`.
                     let names = words.filter(|word| word.ends_with(|it: char| it.is_ascii_digit()));
                     (names.filter(|word| command.split(' ').any(|it| it == *word)).count(), at)
                 },
@@ -226,6 +232,7 @@ impl Session {
             let mut add_per_node = |names: &[String], goal: &dyn Fn(NodeId) -> CommandGoal| {
                 let names = names.iter().flat_map(|name| scenario.resolve_nodes(name));
                 for name in names {
+                    // A name such as `a.n1` selects its cluster by the prefix.
                     let (clusters, short_name) = resolve_prefix(scenario, name);
                     for cluster in clusters {
                         add(cluster, run.nodes.find(cluster, short_name).map(goal));
@@ -363,6 +370,7 @@ fn push_warning(
 /// reported.
 fn no_op_keyword(command: &Command, from_nemesis: bool) -> Option<&'static str> {
     Some(match command {
+        // The nemesis fault `replay` expands to commands that intercept messages.
         Command::Intercept { .. } if from_nemesis => "replay",
         Command::Intercept { action, .. } => match action {
             MessageFault::Drop => "drop",

@@ -17,7 +17,7 @@ use shardlab_base::{Duration, NodeId, Time};
 pub struct NodeCostChange {
     /// Service time per message.
     pub per_message: Option<Duration>,
-    /// Additional service time per entry in a message.
+    /// Additional service time per item that a message carries, such as a Raft log entry.
     pub per_entry: Option<Duration>,
     /// Total egress in bytes per second; 0 is unlimited.
     pub nic_rate: Option<u64>,
@@ -140,14 +140,16 @@ impl<M: Machine> World<M> {
 
     /// Degradation score (higher is worse) based on the cost of a one-entry message. The extra
     /// 100 µs makes a slowdown count even if the node has no CPU cost.
+    /// `Unhashed` keeps the score out of the trace hash.
     fn severity(&self, node: NodeId) -> Unhashed {
         let slot = &self.nodes[node.index()];
         let cost =
             slot.cpu.as_deref().map_or(Duration::ZERO, |cpu| cpu.per_message + cpu.per_entry);
+        let message_fault_ppm = 0;
         Unhashed::severity(
             (cost + Duration(100)).scaled(slot.slowdown_percent).0,
             self.network.nic_rate(node),
-            0,
+            message_fault_ppm,
         )
     }
 

@@ -1,4 +1,7 @@
 //! Fault injection for nodes, disks, clocks and links.
+//!
+//! Methods append their trace events to `out`. A `cause` is the sequence number of the causing
+//! event, and a `slot` holds the simulator's state for one node.
 
 use super::slot::ScheduledEvent;
 use super::{PowerState, World};
@@ -38,6 +41,7 @@ impl<M: Machine> World<M> {
         slot.disk.power_off(now);
         // A paused node's backlog is dropped; only its messages are traced as lost.
         let backlog = core::mem::take(&mut slot.backlog);
+        // The disk has acknowledged these writes, but they are not yet durable.
         let unsynced = core::mem::take(&mut slot.unsynced);
         let pending_io = core::mem::take(&mut slot.pending_writes);
         let tear_on_crash = core::mem::take(&mut slot.tear_on_crash);
@@ -177,13 +181,15 @@ impl<M: Machine> World<M> {
 
     pub fn set_disk(&mut self, node: NodeId, profile: DiskProfile, out: &mut Vec<Event<M>>) {
         let Some(slot) = self.nodes.get_mut(node.index()) else { return };
+        // The scores let observers tell whether the disk got worse. They are not part of the trace
+        // hash.
         let [before, after] = [slot.disk.profile, profile].map(|profile| {
             let delay =
                 profile.access_latency.median().0.saturating_add(profile.sync_latency.median().0);
             Unhashed::severity(delay, profile.bandwidth, profile.failure_ppm)
         });
         slot.disk.profile = profile;
-        self.record_fault(node, Fault::DiskChanged { before: before, after: after }, out);
+        self.record_fault(node, Fault::DiskChanged { before, after }, out);
     }
 
     pub fn partition(&mut self, partition: NetworkPartition, out: &mut Vec<Event<M>>) {
@@ -191,12 +197,13 @@ impl<M: Machine> World<M> {
         self.record_fault(NodeId::WORLD, Fault::Partitioned { partition_index }, out);
     }
 
-    /// Records the side names of the latest partition, for nodes added later.
+    /// Records the names by which the scenario specified each side of the latest partition, so that
+    /// it also covers matching nodes added later.
     pub fn name_partition(&mut self, left: &[String], right: &[String]) {
         self.network.name_partition(left, right);
     }
 
-    /// Records the side names of the latest rule.
+    /// Like `name_partition`, for the latest link rule.
     pub fn name_rule(&mut self, from: &[String], to: &[String]) {
         self.network.name_rule(from, to);
     }
@@ -217,6 +224,8 @@ impl<M: Machine> World<M> {
         self.record_fault(NodeId::WORLD, Fault::LinkRuleAdded { rule_index: index }, out);
     }
 
+    /// Traces a fault and returns the event's sequence number. Network faults belong to no node and
+    /// use `NodeId::WORLD`.
     pub(super) fn record_fault(
         &mut self,
         node: NodeId,

@@ -36,6 +36,7 @@ pub(super) enum ScheduledEvent<M: Machine> {
         node: NodeId,
         incarnation: u32,
     },
+    /// A write that a lying fsync acknowledged early becomes durable.
     Synced {
         node: NodeId,
         incarnation: u32,
@@ -43,6 +44,7 @@ pub(super) enum ScheduledEvent<M: Machine> {
     },
     CpuDone {
         node: NodeId,
+        /// Makes the event stale if the CPU has been interrupted since it was scheduled.
         generation: u32,
     },
     Request {
@@ -66,12 +68,13 @@ impl<M: Machine> ScheduledEvent<M> {
     }
 }
 
-/// An in-flight write, or a fence if `write` is `None`.
+/// An in-flight write, or if `write` is `None`, a fence that waits for all earlier writes.
 #[derive(Clone, Debug)]
 pub(super) struct PendingWrite<M: Machine> {
     pub(super) write: Option<M::Write>,
     /// Effects waiting for completion, in reverse order.
     pub(super) deferred: Vec<Effect<M>>,
+    /// Sequence number of the trace event that caused the write.
     pub(super) cause: u32,
     pub(super) bytes: u32,
     /// With a lying fsync: the write's sequence number and the time it becomes durable.

@@ -1,4 +1,7 @@
 //! Faults that target a single in-flight message.
+//!
+//! A message is addressed by its link and its zero-based `index` in arrival order. The resulting
+//! trace events go to `out`, with the message's send event (`send_seq`) as their cause.
 
 use super::slot::ScheduledEvent;
 use super::{MessageFault, World};
@@ -50,8 +53,7 @@ impl<M: Machine> World<M> {
         })
     }
 
-    /// `index` is zero-based, in arrival order on the link. Returns false if there is no such
-    /// message.
+    /// Returns false if there is no such message.
     pub fn inject_message_fault(
         &mut self,
         from: NodeId,

@@ -1,9 +1,16 @@
-//! Tests of the simulator's semantics, using `Ping`.
+//! Tests of the simulator's semantics. `Time` literals are in microseconds.
+//!
+//! Each `Ping` node pings its neighbour at an interval, or after every pong if the interval is
+//! zero. Its disk holds one number: a nonzero request is written there and then echoed.
 
 use super::*;
 use crate::network::{NetworkPartition, NodeSelector};
 use crate::ping::{Ping, PingConfig};
 use alloc::vec;
+
+/// Makes `Ping` reply with its count of completed writes, behind a fence: the reply is held back
+/// until all earlier writes complete.
+const FENCE_REQUEST: u32 = 0;
 
 fn two_nodes(interval: Duration) -> (World<Ping>, Vec<Event<Ping>>) {
     let mut world = World::new(7, LinkProfile::default());
@@ -79,13 +86,13 @@ fn fence_waits_for_earlier_writes() {
         out.iter().filter_map(reply).collect()
     };
     world.request(NodeId(0), 42, &mut out);
-    world.request(NodeId(0), 0, &mut out);
+    world.request(NodeId(0), FENCE_REQUEST, &mut out);
     assert_eq!(replies(&out), []);
     run(&mut world, Time(100_000), &mut out);
     // The reply was computed before the write completed but released after it.
     assert_eq!(replies(&out), [42, 0]);
     // With no writes in flight, a fence is a no-op.
-    world.request(NodeId(0), 0, &mut out);
+    world.request(NodeId(0), FENCE_REQUEST, &mut out);
     assert_eq!(replies(&out), [42, 0, 1]);
 }
 
@@ -93,7 +100,7 @@ fn fence_waits_for_earlier_writes() {
 fn crash_drops_fenced_effects() {
     let (mut world, mut out) = two_nodes(Duration::millis(500));
     world.request(NodeId(0), 42, &mut out);
-    world.request(NodeId(0), 0, &mut out);
+    world.request(NodeId(0), FENCE_REQUEST, &mut out);
     world.crash(NodeId(0), &mut out);
     run(&mut world, Time(100_000), &mut out);
     assert!(!out.iter().any(|event| matches!(event.kind, SimEventKind::Replied { .. })));
@@ -115,6 +122,7 @@ fn crash_tears_in_flight_write() {
     world.enable_torn_writes(NodeId(0), &mut out);
     world.request(NodeId(0), 0x0001_0002, &mut out);
     world.crash(NodeId(0), &mut out);
+    // When a `Ping` write tears, only its low 16 bits reach the disk.
     assert_eq!(world.durable(NodeId(0)), Some(&2));
 }
 
@@ -187,6 +195,7 @@ fn messages_can_be_dropped_delayed_and_duplicated() {
     let arrivals = |fault: Option<MessageFault>| {
         let (mut world, mut out) = two_nodes(Duration::seconds(9));
         if let Some(fault) = fault {
+            // The number indexes the link's in-flight messages, and there is no message 7.
             assert!(world.inject_message_fault(NodeId(0), NodeId(1), 0, fault, &mut out));
             assert!(!world.inject_message_fault(NodeId(0), NodeId(1), 7, fault, &mut out));
         }
@@ -196,6 +205,7 @@ fn messages_can_be_dropped_delayed_and_duplicated() {
         };
         out.iter().filter(at_node_1).map(|event| event.at.0).collect::<Vec<_>>()
     };
+    // Without a fault, node 1 receives one ping and one pong.
     assert_eq!(arrivals(None).len(), 2);
     assert_eq!(arrivals(Some(MessageFault::Drop)).len(), 1);
     assert_eq!(arrivals(Some(MessageFault::Duplicate)).len(), 3);

@@ -72,7 +72,7 @@ impl Binder<'_> {
         if from.is_empty() {
             return Ok((plan, scope));
         }
-        let (from_plan, mut relations) = self.bind_from(from, &Scope::default(), None)?;
+        let (from_plan, mut relations) = self.bind_from(from, &Scope::default(), /* ctes */ None)?;
         scope.relations.append(&mut relations);
         check_unique_aliases(&scope.relations, from)?;
         Ok((inner_join(vec![plan, from_plan], Vec::new()), scope))
@@ -88,9 +88,10 @@ impl Binder<'_> {
         if items.is_empty() {
             return Ok(None);
         }
+        // Aggregate and window calls are errors here.
         let mut calls = CallCollector::forbidden(ScalarContext::Returning);
         let (outputs, names) =
-            self.bind_select_items(items, scope, None, &mut calls, Span::default())?;
+            self.bind_select_items(items, scope, /* ctes */ None, &mut calls, Span::default())?;
         let exprs = outputs.into_iter().map(|(expr, _)| expr).collect();
         Ok(Some(Rc::new(RowProjection::new(
             self.columns.clone(),
@@ -112,6 +113,7 @@ impl Binder<'_> {
         let mut input_columns = self.bind_scan(table)?.columns;
         let mut scope = Scope::for_table(table, alias, &input_columns);
         let mut excluded_columns = self.bind_scan(table)?.columns;
+        // A scan's last column is the row ID, which the `excluded` row lacks.
         excluded_columns.pop();
         let names = table.columns.iter().map(|it| it.name.as_str());
         let mut excluded = ScopeRelation::new(Some("excluded".into()), names, &excluded_columns);
@@ -127,11 +129,11 @@ impl Binder<'_> {
         let mut exprs = Vec::with_capacity(assignments.len() + 1);
         for expr in assignments {
             let calls = &mut CallCollector::forbidden(ScalarContext::DoUpdate);
-            exprs.push(self.bind_expr(expr, &scope, None, calls)?);
+            exprs.push(self.bind_expr(expr, &scope, /* ctes */ None, calls)?);
         }
         if let Some(filter) = filter {
             let calls = &mut CallCollector::forbidden(ScalarContext::DoUpdate);
-            let condition = self.bind_expr(filter, &scope, None, calls)?;
+            let condition = self.bind_expr(filter, &scope, /* ctes */ None, calls)?;
             self.require_boolean(&condition, filter.span)?;
             exprs.push(BoundExpr::IsTruth {
                 operand: condition.into(),

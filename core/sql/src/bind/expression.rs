@@ -282,6 +282,7 @@ impl Binder<'_> {
         Ok(conditions)
     }
 
+    /// Binds left-associative operators of equal precedence, such as `a + b - c`.
     fn bind_chain(
         &mut self,
         first: &ast::Expr,

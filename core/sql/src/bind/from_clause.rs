@@ -61,6 +61,7 @@ impl Binder<'_> {
         outer_scope: &Scope<'_>,
         ctes: Option<&CteScope<'_>>,
     ) -> SqlResult<BoundFrom> {
+        // `left` and `right` are (plan, relations in scope) pairs.
         let mut left = self.bind_table_ref(&from.first, lateral_scope, outer_scope, ctes)?;
         let mut includes_preceding_items = false;
         if may_be_lateral(&from.first) && references_any(&left.0, plans) {
@@ -68,7 +69,7 @@ impl Binder<'_> {
                 inner_join(core::mem::take(plans), Vec::new()),
                 left.0,
                 Vec::new(),
-                false,
+                /* outer */ false,
             );
             includes_preceding_items = true;
         }
@@ -79,7 +80,7 @@ impl Binder<'_> {
                 if includes_preceding_items && !allows_lateral {
                     return Err(lateral_join_error(join));
                 }
-                left = self.bind_join(left, right, join, false, outer_scope, ctes)?;
+                left = self.bind_join(left, right, join, /* is_lateral */ false, outer_scope, ctes)?;
                 continue;
             }
             let mut sources = lateral_scope.relations.clone();
@@ -144,9 +145,9 @@ impl Binder<'_> {
         let mut plan = match join.kind {
             kind if is_lateral => lateral_join(left, right, on, kind == JoinKind::Left),
             JoinKind::Inner => inner_join(vec![left, right], on),
-            JoinKind::Left => outer_join(left, right, false, on),
-            JoinKind::Right => outer_join(right, left, false, on),
-            JoinKind::Full => outer_join(left, right, true, on),
+            JoinKind::Left => outer_join(left, right, /* full */ false, on),
+            JoinKind::Right => outer_join(right, left, /* full */ false, on),
+            JoinKind::Full => outer_join(left, right, /* full */ true, on),
         };
         if merged.is_empty() {
             return Ok((plan, relations));
@@ -233,7 +234,7 @@ impl Binder<'_> {
                     };
                     let table = Rc::clone(table);
                     let is_same_table = |it: &ColumnInfo| {
-                        it.source.as_ref().is_some_and(|it| it.0.name == table.name)
+                        it.source.as_ref().is_some_and(|(other, ..)| other.name == table.name)
                     };
                     let is_repeated = self.columns.iter().any(is_same_table);
                     let plan = self.bind_scan(&table)?;
@@ -347,6 +348,7 @@ impl Binder<'_> {
             level = current.parent;
         }
         let catalog = self.catalog;
+        // These CTEs belong to an enclosing INSERT, UPDATE or DELETE.
         let statement_ctes = &catalog.statement_ctes[..self.visible_statement_ctes];
         if let Some(i) = statement_ctes.iter().rposition(|it| it.name.text == name.text) {
             let cte = &statement_ctes[i];

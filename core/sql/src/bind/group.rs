@@ -24,8 +24,8 @@ impl ExprRewriter<ColumnId, Box<LogicalPlan>, ColumnId, Box<LogicalPlan>> for Gr
     }
 
     fn replace_subtree(&mut self, expr: &PlanExpr) -> Option<PlanExpr> {
-        let key = self.0.iter().find(|(key, _)| key == expr)?;
-        Some(Expr::Column(key.1))
+        let (_, output_column) = self.0.iter().find(|(key, _)| key == expr)?;
+        Some(Expr::Column(*output_column))
     }
 }
 
@@ -99,6 +99,7 @@ impl Binder<'_> {
         let Some((table, _, first_column_id)) = &self.columns[id as usize].source else {
             return false;
         };
+        // A table scan's columns have consecutive IDs, starting at `first_column_id`.
         let is_grouped = |i: &usize| keys.contains(&Expr::Column(first_column_id + *i as ColumnId));
         table.indexes.iter().any(|index| index.primary && index.columns.iter().all(is_grouped))
     }

@@ -47,7 +47,7 @@ pub struct Binder<'c> {
     /// Nesting depth of view and CTE expansion.
     depth: u16,
     next_recursive_id: u32,
-    /// Length of the prefix of `Catalog::statement_ctes` that is in scope.
+    /// How many CTEs of the enclosing INSERT, UPDATE or DELETE are in scope, from the first.
     visible_statement_ctes: usize,
     /// Leaves string literals in VALUES untyped, for the target columns to coerce.
     pub is_insert_source: bool,

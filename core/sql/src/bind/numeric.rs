@@ -1,4 +1,6 @@
 //! Numeric type promotion and implicit casts.
+//!
+//! A *chain* is a left-associative sequence of binary operations, such as `a + b - c`.
 
 use super::Binder;
 use crate::error::{Span, SqlResult};
@@ -29,11 +31,11 @@ impl Binder<'_> {
         rest: &[(BinaryOp, PlanExpr)],
     ) -> Option<Type> {
         if self.dialect.is_sqlite() {
-            let operands = core::iter::once(first).chain(rest.iter().map(|it| &it.1));
+            let operands = core::iter::once(first).chain(rest.iter().map(|(_, operand)| operand));
             let is_real = operands.filter_map(|it| self.infer_type(it)).any(|it| it == Type::Real);
             return Some(if is_real { Type::Real } else { Type::BigInt });
         }
-        let operands = core::iter::once(first).chain(rest.iter().map(|it| &it.1));
+        let operands = core::iter::once(first).chain(rest.iter().map(|(_, operand)| operand));
         self.common_type(operands).map(Type::without_precision).or(Some(Type::Integer))
     }
 
@@ -73,7 +75,8 @@ impl Binder<'_> {
         self.range_checked(Expr::Chain { first: left.into(), rest: steps })
     }
 
-    /// PostgreSQL defines some of these functions only for NUMERIC and DOUBLE PRECISION.
+    /// The result type of `abs`, `mod`, `sign` and the rounding functions. PostgreSQL defines `sign`
+    /// and rounding only for NUMERIC and DOUBLE PRECISION.
     pub(super) fn numeric_function_type(
         &self,
         function: Function,
@@ -87,6 +90,7 @@ impl Binder<'_> {
         match function {
             Function::Mod => self.common_type(args.iter()).map(Type::without_precision),
             Function::Abs => data_type,
+            // Rounding to a number of digits, as in `round(x, 2)`, yields NUMERIC.
             _ if args.len() == 2 && data_type != Some(Type::Real) => Some(Type::Decimal(None)),
             _ => Some(data_type.filter(|it| it.is_decimal()).unwrap_or(Type::Real)),
         }

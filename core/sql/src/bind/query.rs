@@ -125,6 +125,7 @@ impl Binder<'_> {
             }
             let mut bound = Vec::with_capacity(width);
             for (expr, data_type) in row.iter().zip(&mut types) {
+                // `forbidden` rejects aggregate and window function calls.
                 let expr = self.bind_expr(
                     expr,
                     outer_scope,
@@ -138,7 +139,8 @@ impl Binder<'_> {
         }
         for row in &mut values {
             for (expr, data_type) in row.iter_mut().zip(&types) {
-                // In an INSERT, string literals take the type of the target column.
+                // String literals have no type yet. In an INSERT they are left alone, so that they
+                // take the type of the target column.
                 let should_coerce = match self.infer_type(expr) {
                     Some(actual) => actual.is_number(),
                     None => !self.is_insert_source && *data_type != Some(Type::Text),

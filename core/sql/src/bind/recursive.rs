@@ -81,6 +81,7 @@ impl Binder<'_> {
         let forbidden_reference = make_cte(None);
         let base_scope =
             CteScope { ctes: &[], recursive: Some(&forbidden_reference), parent: Some(preceding) };
+        // `query.rest` holds each set operator with the term that follows it.
         let Some(((operator, last), rest)) = query.rest.split_last() else {
             return self.bind_query(query, &outer_scope, Some(&base_scope));
         };

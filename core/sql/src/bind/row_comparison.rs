@@ -9,11 +9,12 @@ use alloc::vec;
 use alloc::vec::Vec;
 
 fn make_expr(kind: ExprKind, span: Span) -> Expr {
-    // The parser has already reserved height for this expansion.
+    // `height` only limits nesting depth, and the parser has already counted this expansion.
     Expr { kind, span, height: 0 }
 }
 
 fn compare(op: Comparison, lhs: &Expr, rhs: &Expr, span: Span) -> Expr {
+    // A `Chain` is a first operand followed by (operator, operand) pairs.
     let rest = vec![(BinaryOp::Compare(op), rhs.clone())];
     make_expr(ExprKind::Chain(lhs.clone().into(), rest), span)
 }

@@ -14,6 +14,7 @@ use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
+/// The select list, followed by any extra expressions that ORDER BY or DISTINCT ON needs.
 type Outputs = Vec<(PlanExpr, Span)>;
 
 impl Binder<'_> {
@@ -41,6 +42,7 @@ impl Binder<'_> {
                 operation: LogicalOp::Filter(plan.into(), conditions),
             };
         }
+        // Collects the aggregate and window calls, each with the ID of its result column.
         let mut calls = CallCollector::allowed(&select.windows);
         let (mut outputs, mut names) =
             self.bind_select_items(&select.items, &scope, ctes, &mut calls, select.span)?;
@@ -91,6 +93,8 @@ impl Binder<'_> {
         }
         let mut windows = calls.windows.unwrap_or_default();
         if !keys.is_empty() || !calls.aggregates.is_empty() || !having.is_empty() {
+            // `bind_group_by` rewrites `outputs` in terms of the grouped columns. HAVING and window
+            // expressions need the same rewrite, so they are appended temporarily.
             let having_start = outputs.len();
             outputs.append(&mut having);
             let having_end = outputs.len();
@@ -119,6 +123,7 @@ impl Binder<'_> {
             let columns = plan.columns.iter().copied().chain(ids).collect();
             plan = LogicalPlan { operation: LogicalOp::Window(plan.into(), calls), columns };
         }
+        // The extra outputs get a placeholder name.
         names.resize(outputs.len(), "order".to_string());
         let (exprs, columns) = self.assign_output_columns(outputs, &names, &plan.columns);
         if plan.columns != columns {
@@ -278,6 +283,7 @@ impl Binder<'_> {
     ) -> SqlResult<Vec<PlanExpr>> {
         let mut keys: Vec<PlanExpr> = Vec::with_capacity(group.len());
         for expr in group {
+            // In GROUP BY, an input column takes precedence over an output of the same name.
             let is_column = match &expr.kind {
                 ExprKind::Column { table: None, name } => {
                     scope.resolve_local(None, name)?.is_some()
@@ -308,9 +314,9 @@ fn reject_aggregate_keys(
     calls: &CallCollector,
     group: &[ast::Expr],
 ) -> SqlResult<()> {
-    let windows = calls.windows.iter().flatten().map(|it| it.1);
+    let windows = calls.windows.iter().flatten().map(|(_, column)| *column);
     let call_columns: Vec<ColumnId> =
-        calls.aggregates.iter().map(|it| it.1).chain(windows).collect();
+        calls.aggregates.iter().map(|(_, column)| *column).chain(windows).collect();
     if call_columns.is_empty()
         || !keys.iter().any(|key| ColumnSet::from_expr(key).contains_any(&call_columns))
     {

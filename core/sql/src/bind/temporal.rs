@@ -1,4 +1,6 @@
 //! Type checking of date, timestamp and interval arithmetic.
+//!
+//! A *chain* is a run of left-associative operators of equal precedence, such as `a + b - c`.
 
 use super::Binder;
 use crate::SqlState;
@@ -31,8 +33,8 @@ impl Binder<'_> {
         let mut result_type = self.infer_type(&first);
         for (i, (op, value)) in rest.iter_mut().enumerate() {
             let op = *op;
-            // A string literal takes the other operand's type, unless it is added to a timestamp or
-            // used as a factor.
+            // A string literal is an interval if added to a timestamp, and a real number if used as
+            // a factor. Otherwise it takes the other operand's type.
             let literal_type = |data_type: Type| match (op, data_type) {
                 (BinaryOp::Add, Type::Timestamp | Type::TimestampTz) => Type::Interval,
                 (BinaryOp::Multiply | BinaryOp::Divide, _) => Type::Real,

@@ -27,6 +27,7 @@ impl Binder<'_> {
                 Value::Interval(_) => Some(Type::Interval),
             },
             Expr::Column(id) => self.columns.get(*id as usize).and_then(|it| it.data_type),
+            // A chain is `first op operand op operand ...`; `rest` holds the (op, operand) pairs.
             Expr::Chain { first, rest } => match rest.last()?.0 {
                 BinaryOp::Compare(_) => Some(boolean_type),
                 BinaryOp::Concat => {
@@ -55,7 +56,7 @@ impl Binder<'_> {
             Expr::BitNot(_) => Some(Type::BigInt),
             Expr::Cast(_, data_type) | Expr::Coerce(_, data_type) => Some(*data_type),
             Expr::Case { arms, otherwise: else_result, .. } => {
-                let results = arms.iter().map(|it| &it.1).chain(else_result.as_deref());
+                let results = arms.iter().map(|(_, result)| result).chain(else_result.as_deref());
                 self.common_type(results)
             }
             Expr::Call(function, args) => match function {
@@ -82,6 +83,7 @@ impl Binder<'_> {
                     Some(Type::Date | Type::TimestampTz) => Some(Type::TimestampTz),
                     _ => Some(Type::Timestamp),
                 },
+                // The first argument of these sampling functions is a seed.
                 Function::Uniform => self.common_type(args.iter().skip(1)),
                 Function::Zipf => args.get(1).and_then(|it| self.infer_type(it)),
                 Function::MakeDate => Some(Type::Date),
@@ -92,6 +94,7 @@ impl Binder<'_> {
                 let id = plan.columns.first()?;
                 self.columns.get(*id as usize).and_then(|it| it.data_type)
             }
+            // All remaining expressions are predicates.
             _ => Some(boolean_type),
         }
     }

@@ -24,6 +24,7 @@ impl Binder<'_> {
         calls: &mut CallCollector,
     ) -> SqlResult<PlanExpr> {
         let name = &call.name.text;
+        // `windows` is `None` where window calls are forbidden. Taking it rejects nested calls.
         let Some(windows) = calls.windows.take() else {
             let message =
                 "window functions are only allowed in SELECT and ORDER BY, and cannot be nested";
@@ -90,6 +91,7 @@ impl Binder<'_> {
         let mut order_by = Vec::with_capacity(over.order_by.len());
         for key in &over.order_by {
             let sort_expr = self.bind_expr(&key.expr, scope, ctes, calls)?;
+            // Only the direction and NULL order are used, so the column ID is a placeholder.
             let sort = self.sort_key(key, 0);
             order_by.push((sort_expr, sort.descending, sort.nulls_first));
         }
@@ -211,8 +213,8 @@ fn resolve_window<'w>(
     named: &[(Ident, WindowSpec)],
 ) -> SqlResult<Cow<'w, WindowSpec>> {
     let Some((name, is_bare_reference)) = &window.base else { return Ok(Cow::Borrowed(window)) };
-    let Some(i) = named.iter().position(|it| it.0.text == name.text) else {
-        let names = named.iter().map(|it| it.0.text.as_str());
+    let Some(i) = named.iter().position(|(ident, _)| ident.text == name.text) else {
+        let names = named.iter().map(|(ident, _)| ident.text.as_str());
         let error = SqlError::at(
             SqlState::UndefinedObject,
             name.span,
@@ -221,7 +223,9 @@ fn resolve_window<'w>(
         return Err(error.with_suggestion(shardlab_base::text::nearest(&name.text, names)));
     };
     // A window may reference only earlier windows.
-    let base = resolve_window(&named[i].1, &named[..i])?.into_owned();
+    let (_, referenced) = &named[i];
+    let base = resolve_window(referenced, &named[..i])?.into_owned();
+    // A bare reference is `OVER w`, as opposed to `OVER (w ...)`.
     if *is_bare_reference {
         return Ok(Cow::Owned(base));
     }

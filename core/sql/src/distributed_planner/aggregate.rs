@@ -1,5 +1,8 @@
 //! Distributed aggregation: shard-local if the keys cover the shard key, otherwise partial on
 //! shards and final at the gateway.
+//!
+//! The gateway is the coordinator, to which `gather` sends rows. A `Fragment` is a physical subplan
+//! together with the location of its output.
 
 use super::cost::DEFAULT_ROWS_PER_VALUE;
 use super::{Fragment, Location, Planner};
@@ -20,6 +23,7 @@ fn call_exprs(call: &AggregateCall) -> impl Iterator<Item = &PlanExpr> {
     call.argument.iter().chain(&call.separator).chain(&call.filter)
 }
 
+/// The hidden row ID, which a scan outputs last, if `plan` is a possibly filtered scan.
 fn row_id_column(plan: &LogicalPlan) -> Option<u32> {
     match &plan.operation {
         LogicalOp::Scan(_) => plan.columns.last().copied(),
@@ -121,7 +125,7 @@ impl Planner<'_> {
             }
             return Ok(Fragment { columns: plan.columns.clone(), estimated_rows, ..fragment });
         }
-        // Placeholder column IDs suffice: the final aggregate reads by position.
+        // `PartialBlock` sends each shard's partial states to the final aggregate as one row block.
         let mut partial = self.add_aggregate(
             input,
             &aggregation.keys,
@@ -130,6 +134,7 @@ impl Planner<'_> {
             format!("Partial HashAggregate{group_by_label}"),
         )?;
         let width = aggregation.keys.len() + aggregation.state_width();
+        // Placeholder column IDs suffice: the final aggregate reads by position.
         partial.columns = (0..width as u32).collect();
         partial.estimated_rows =
             estimated_rows.saturating_mul(self.shard_count as u64).min(partial.estimated_rows);
@@ -205,7 +210,7 @@ impl Planner<'_> {
         }
         let explain = self.explain_node(|| label, vec![core::mem::take(&mut input.explain)]);
         let physical_plan = PhysicalPlan::Aggregate(
-            executor::HashAggregate { input: input.physical_plan, keys, calls, mode: mode }.into(),
+            executor::HashAggregate { input: input.physical_plan, keys, calls, mode }.into(),
         );
         Ok(Fragment { physical_plan, explain, ..input })
     }

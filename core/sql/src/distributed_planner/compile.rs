@@ -1,4 +1,8 @@
 //! Compiles logical expressions: resolves column IDs to row offsets and plans subqueries.
+//!
+//! A `Fragment` is a physical subplan with the location of its output; `Location::Anywhere` is not
+//! yet tied to the gateway or the shards. A `Stage` is a plan step whose output later steps read,
+//! and an `Exchange` sends that output to shards.
 
 use super::prune::prune_shards;
 use super::{Exchange, Fragment, Location, OuterScope, Partitioning, Planner, Stage, StageKind};
@@ -75,6 +79,8 @@ impl ExprRewriter<ColumnId, Box<LogicalPlan>, ColumnSlot, SubPlan> for ExprCompi
             outer_columns: outer_columns.collect(),
         })
     }
+
+    /// Replaces nothing; this hook only notes an IN before its subquery is compiled.
 
     fn replace_subtree(&mut self, child: &PlanExpr) -> Option<PhysicalExpr> {
         self.builds_hash_set |= matches!(child, Expr::InSubquery { .. });

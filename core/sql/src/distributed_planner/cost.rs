@@ -22,11 +22,12 @@ pub(super) struct Cost {
 }
 
 impl Cost {
-    /// Adds one round trip: a request to, and a response from, each of `shards` shards.
+    /// Sets the cost to one round trip: a request to, and a response from, each of `shards` shards.
     pub(super) fn gathered_from(self, shards: usize) -> Self {
         Self { messages: 2 * shards as u64, round_trips: 1, ..self }
     }
 
+    /// Multiplies the data volume, leaving messages and round trips unchanged.
     pub(super) fn times(self, copies: usize) -> Self {
         let times = |it: u64| it.saturating_mul(copies as u64);
         Self { rows: times(self.rows), bytes: times(self.bytes), ..self }
@@ -53,6 +54,7 @@ impl Cost {
 }
 
 impl Planner<'_> {
+    /// The data volume of sending `rows` rows. Only the `required` ones of `columns` are sent.
     pub(super) fn transfer_cost(
         &self,
         rows: u64,

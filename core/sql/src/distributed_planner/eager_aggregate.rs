@@ -31,7 +31,8 @@ fn can_preaggregate(aggregation: &Aggregation, source: &LogicalPlan) -> bool {
 }
 
 impl Planner<'_> {
-    /// Returns keys and partial states at the gateway, or `None` if no input qualifies.
+    /// Plans the join so that it delivers the grouping keys and partial aggregate states to the
+    /// gateway (the coordinating node). Returns `None` if no join input qualifies.
     pub(super) fn plan_eager_aggregate(
         &mut self,
         aggregation: &Aggregation,
@@ -53,6 +54,7 @@ impl Planner<'_> {
         {
             return Ok(None);
         }
+        // Each source pairs a one-bit mask that identifies the join input with its physical plan.
         let mut sources = self.plan_join_inputs(inputs, &Self::required_columns(required, on))?;
         let largest = (0..inputs.len())
             .max_by_key(|pos| (is_candidate(&inputs[*pos]), sources[*pos].1.estimated_rows));
@@ -81,7 +83,8 @@ impl Planner<'_> {
             },
         ));
         let needed = ColumnSet::from_columns(&columns);
-        let joined = self.join_greedily(sources, inputs, on, &needed, u64::MAX)?;
+        let max_output_rows = u64::MAX;
+        let joined = self.join_greedily(sources, inputs, on, &needed, max_output_rows)?;
         Ok(Some(self.gather(Self::project_columns(joined, &columns), &needed)))
     }
 }

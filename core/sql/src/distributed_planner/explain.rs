@@ -9,12 +9,13 @@ const MAX_INDENT_DEPTH: usize = 40;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ExplainNode {
+    /// If empty, the node is not printed and its children take its place.
     pub text: String,
     pub children: Vec<Self>,
-    /// The remote stage that produces these rows.
+    /// Index of the stage (a plan fragment that runs on the shards) that produces these rows.
     pub stage: Option<usize>,
     pub estimated_rows: u64,
-    /// For a rejected alternative, the strategy that would force it.
+    /// If the node shows a join plan that the planner rejected, the strategy that would force it.
     pub rejected: Option<JoinStrategy>,
 }
 

@@ -1,5 +1,9 @@
 //! Distributed joins: co-located where possible, otherwise the cheapest of gather, broadcast and
 //! repartition. All exchanges pass through the gateway.
+//!
+//! A `Fragment` is a physical subplan with the `Location` of its output. `Replicated` output is
+//! complete on every shard; an `Anywhere` fragment, such as `VALUES`, can run on any node. `needed`
+//! holds the columns that the parent operator reads, and `required` adds the join conditions'.
 
 use super::cost::{Cost, INEQUALITY_REDUCTION};
 use super::join_order::equi_key;
@@ -199,7 +203,8 @@ impl Planner<'_> {
         })
     }
 
-    /// Index and key column for a lookup join, if one is possible and either cheaper or forced.
+    /// The position of the index to probe and the sent side's key column, if a lookup join is
+    /// possible and either cheaper or forced.
     fn choose_lookup(
         &self,
         left: &Fragment,
@@ -214,10 +219,10 @@ impl Planner<'_> {
                 JoinMovement::BroadcastLeft | JoinMovement::RepartitionLeft,
                 JoinType::Inner | JoinType::Left,
             ) => {
-                (left, right, equi_keys.iter().find_map(|it| self.lookup_index(right, it.1, it.0)))
+                (left, right, equi_keys.iter().find_map(|&(left_key, right_key)| self.lookup_index(right, right_key, left_key)))
             }
             (JoinMovement::BroadcastRight | JoinMovement::RepartitionRight, JoinType::Inner) => {
-                (right, left, equi_keys.iter().find_map(|it| self.lookup_index(left, it.0, it.1)))
+                (right, left, equi_keys.iter().find_map(|&(left_key, right_key)| self.lookup_index(left, left_key, right_key)))
             }
             _ => return None,
         };
@@ -256,7 +261,8 @@ impl Planner<'_> {
         join_type: JoinType,
     ) -> u64 {
         let mut rows = left.estimated_rows.saturating_mul(right.estimated_rows);
-        // Only the most selective predicate counts in full; the others are often correlated.
+        // Only the most selective predicate counts in full. The others are often correlated with
+        // it, so each is assumed to filter only as much as an inequality.
         for condition in on {
             rows = rows.min(self.estimate_join_rows(
                 left.estimated_rows,
@@ -468,20 +474,20 @@ impl Planner<'_> {
         let best = candidates
             .iter()
             .min_by_key(|(movement, cost)| (!is_forced(*movement), cost.bytes, cost.round_trips));
-        let best = best.copied().unwrap_or((JoinMovement::Gather, Cost::default()));
+        let (best_movement, best_cost) = best.copied().unwrap_or((JoinMovement::Gather, Cost::default()));
         if self.explain_enabled {
             if self.forced_join.is_some() {
-                let status = if is_forced(best.0) {
+                let status = if is_forced(best_movement) {
                     "forces"
                 } else {
                     "is not applicable; using the cheapest plan"
                 };
                 explanations.push(self.explain_node(
-                    || format!("join_strategy {status}: {}", best.0.description()),
+                    || format!("join_strategy {status}: {}", best_movement.description()),
                     Vec::new(),
                 ));
             }
-            let others = candidates.iter().filter(|(movement, _)| *movement != best.0);
+            let others = candidates.iter().filter(|(movement, _)| *movement != best_movement);
             let explain_rejected = |(movement, cost): &(JoinMovement, Cost)| super::ExplainNode {
                 rejected: Some(movement.strategy()),
                 estimated_rows: 0,
@@ -490,13 +496,13 @@ impl Planner<'_> {
                     "Rejected: {} ({}; chosen plan: bytes={})",
                     movement.description(),
                     cost.describe(),
-                    best.1.bytes
+                    best_cost.bytes
                 ),
                 children: Vec::new(),
             };
             explanations.extend(others.map(explain_rejected));
         }
-        best.0
+        best_movement
     }
 
     fn move_inputs(

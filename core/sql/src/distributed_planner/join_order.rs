@@ -1,4 +1,8 @@
 //! Greedy left-deep join ordering, starting from the smallest input.
+//!
+//! A `Fragment` is a physical subplan with the location of its output. `needed` holds the columns
+//! that the parent operator reads; `required` adds those of the join conditions. `sources` pairs
+//! each planned input with a one-bit mask that identifies it.
 
 use super::cost::{DEFAULT_ROWS_PER_VALUE, INEQUALITY_REDUCTION};
 use super::{Fragment, Planner};
@@ -99,6 +103,7 @@ impl Planner<'_> {
                     && predicate.input_mask & joined_mask != 0
                     && predicate.input_mask & !(joined_mask | input_bit) == 0
             });
+            // The rank is `(lacks a connecting equality, estimated rows)`; the lowest wins.
             match connecting
                 .map(|join_predicate| {
                     self.estimate_join_rows(rows, source.estimated_rows, join_predicate.condition)

@@ -1,4 +1,8 @@
 //! Planning of LATERAL, DISTINCT ON and `generate_series`.
+//!
+//! A `Fragment` is a physical subplan with the location of its output. `gather` moves that output
+//! to the gateway, the coordinating node. `needed` holds the columns that the parent operator
+//! reads; `required` adds those that this operator reads.
 
 use super::{Fragment, Location, Planner};
 use crate::SqlState;
@@ -118,6 +122,7 @@ impl Planner<'_> {
         let explain = self.explain_node(label, Vec::new());
         let mut exchanges = Vec::new();
         let compiled = self.compile_exprs(args, &[], self.in_shard_subquery, &mut exchanges)?;
+        // `in_shard_subquery` is set while planning a subquery that the shards evaluate locally.
         let location = if is_constant || self.in_shard_subquery {
             Location::Anywhere
         } else {

@@ -1,5 +1,9 @@
 //! Batched index lookups, sent only to shards that own a key. Keys come from a global index or the
 //! small side of a join.
+//!
+//! A distributed plan runs as a sequence of stages. An `Exchange` sends one stage's output to the
+//! shards of a later one, where `AccessPath::Batch` uses those rows as lookup keys. A `Fragment` is
+//! a physical subplan together with the location of its output.
 
 use super::scan::implies_index_predicate;
 use super::{DistributedPlan, Exchange, Fragment, Location, Planner, StageKind};
@@ -70,7 +74,8 @@ impl DistributedPlan {
 }
 
 impl Planner<'_> {
-    /// Applies if predicates enumerate values for the first column of a global index.
+    /// Rewrites `scan` to use a global index, if the predicates enumerate values for the index's
+    /// first column.
     pub(super) fn use_global_index(
         &mut self,
         table: &Table,
@@ -88,6 +93,7 @@ impl Planner<'_> {
                 continue;
             }
             let mut index_scan = self.plan_scan(index_table, &scan.columns, conditions, needed)?;
+            // `Anywhere` means that the planned scan reads no shard.
             if index_scan.location == Location::Anywhere {
                 continue;
             }
@@ -101,6 +107,7 @@ impl Planner<'_> {
                 *scan = index_scan;
                 break;
             }
+            // Gather the lookup key at position 0, then the shard key that routes it.
             let mut required = table.sharding.key(&scan.columns);
             required.insert(0, key);
             let index_scan = self.gather(
@@ -123,8 +130,8 @@ impl Planner<'_> {
         Ok(())
     }
 
-    /// Finds an index that can replace a full scan; returns it with the column that supplies the
-    /// keys.
+    /// For the join condition `indexed = key`, finds an index that can replace the full scan of the
+    /// join input `side`. Returns the index's position in its table and the column of `key`.
     pub(super) fn lookup_index(
         &self,
         side: &Fragment,
@@ -147,6 +154,7 @@ impl Planner<'_> {
         (is_scan && side.columns.get(*column) == Some(indexed)).then_some((index, *key))
     }
 
+    /// Replaces the full scan of the join input `side` by lookups of the keys from `key_source`.
     pub(super) fn use_lookup_scan(
         &self,
         side: &mut Fragment,

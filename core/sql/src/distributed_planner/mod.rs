@@ -2,6 +2,9 @@
 //!
 //! Operators run where their input is for as long as that is correct; then rows are gathered. The
 //! root operator runs at the gateway.
+//!
+//! The gateway is the node that coordinates a query. A stage is identified by its index in
+//! `DistributedPlan::stages`.
 
 mod aggregate;
 mod compile;
@@ -50,7 +53,7 @@ pub struct DistributedPlan {
 #[derive(Clone, Debug)]
 pub struct Stage {
     pub kind: StageKind,
-    /// Whether to hash the first output column for IN.
+    /// Whether the first output column is collected into a hash set, for `IN (subquery)` lookups.
     pub builds_hash_set: bool,
 }
 
@@ -60,8 +63,8 @@ pub enum StageKind {
     Remote { physical_plan: Rc<PhysicalPlan>, shards: Vec<usize>, exchanges: Vec<Exchange> },
     /// Runs at the gateway.
     Local(PhysicalPlan),
-    /// Repeats the stages after `work_table` until `physical_plan` yields no rows. Outputs the rows of all
-    /// iterations.
+    /// Evaluates a recursive CTE: repeats the stages after `work_table` until `physical_plan`, the
+    /// recursive term, yields no rows. Outputs the rows of all iterations.
     Iterate {
         physical_plan: PhysicalPlan,
         /// Stage holding the previous iteration's rows; initially the non-recursive term.
@@ -98,7 +101,6 @@ struct Fragment {
     physical_plan: PhysicalPlan,
     columns: Vec<ColumnId>,
     location: Location,
-    /// Estimated cardinality.
     estimated_rows: u64,
     exchanges: Vec<Exchange>,
     explain: ExplainNode,
@@ -132,10 +134,12 @@ pub struct Planner<'p> {
     pub forced_join: Option<JoinStrategy>,
     pub rewrites: Rewrites,
     stages: Vec<Stage>,
+    /// EXPLAIN trees of the subqueries planned so far.
     subplans: Vec<ExplainNode>,
     outer_scopes: Vec<OuterScope>,
     /// Set while planning a correlated subquery that runs entirely on a shard.
     in_shard_subquery: bool,
+    /// The recursive CTEs that are being planned.
     active_ctes: Vec<recursive::ActiveCte>,
 }
 
@@ -179,13 +183,14 @@ impl<'p> Planner<'p> {
 
     /// Plans an operator. Columns outside `needed` may be dropped.
     fn plan_node(&mut self, plan: &LogicalPlan, needed: &ColumnSet) -> SqlResult<Fragment> {
+        const NO_ROW_LIMIT: u64 = u64::MAX;
         match &plan.operation {
             LogicalOp::Values(rows) => self.plan_values(plan, rows),
             LogicalOp::Scan(table) => self.plan_scan(table, &plan.columns, &[], needed),
             LogicalOp::Filter(input, conditions) => self.plan_filter(input, conditions, needed),
             LogicalOp::Project(input, exprs) => self.plan_project(plan, input, exprs, needed),
-            LogicalOp::InnerJoin(inputs, on) => self.plan_inner_join(inputs, on, needed, u64::MAX),
-            LogicalOp::OuterJoin(outer) => self.plan_outer_join(outer, needed, u64::MAX),
+            LogicalOp::InnerJoin(inputs, on) => self.plan_inner_join(inputs, on, needed, NO_ROW_LIMIT),
+            LogicalOp::OuterJoin(outer) => self.plan_outer_join(outer, needed, NO_ROW_LIMIT),
             LogicalOp::Aggregate(aggregation) => self.plan_aggregate(plan, aggregation),
             LogicalOp::Window(input, calls) => self.plan_window(plan, input, calls, needed),
             LogicalOp::Series(args) => self.plan_series(plan, args),
@@ -203,7 +208,7 @@ impl<'p> Planner<'p> {
     }
 
     fn plan_values(&mut self, plan: &LogicalPlan, rows: &[Vec<PlanExpr>]) -> SqlResult<Fragment> {
-        // Outer references and subqueries pin the location.
+        // Only rows without outer references and subqueries can be evaluated on any node.
         let mut is_constant = true;
         for expr in rows.iter().flatten() {
             is_constant &= expr.literal().is_some()
@@ -361,6 +366,7 @@ impl<'p> Planner<'p> {
                 fragment.location = Location::Gateway;
                 return fragment;
             }
+            // Any one copy suffices, so read the first shard's.
             Location::Replicated => vec![0],
             Location::Shards(shards, _) => shards.clone(),
         };

@@ -25,6 +25,7 @@ impl Partitioning {
         Self { rule: rule.clone(), width: key.len(), columns: key }
     }
 
+    /// Whether `predicate` accepts the column at `key_pos` in any of the equivalent keys.
     fn any_key_column(&self, key_pos: usize, predicate: &dyn Fn(ColumnId) -> bool) -> bool {
         self.columns.chunks(self.width).any(|key| predicate(key[key_pos]))
     }
@@ -47,7 +48,7 @@ impl Partitioning {
         let is_equated = |key_pos| {
             equi_keys
                 .iter()
-                .any(|it| self.is_key_part(key_pos, it.0) && other.is_key_part(key_pos, it.1))
+                .any(|&(left, right)| self.is_key_part(key_pos, left) && other.is_key_part(key_pos, right))
         };
         self.rule == other.rule && self.width == other.width && (0..self.width).all(is_equated)
     }

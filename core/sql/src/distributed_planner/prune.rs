@@ -123,6 +123,7 @@ impl Pruner<'_> {
                 }
             }
             Expr::Between { operands, negated: false } if is_key(&operands.0) => {
+                // The operands are the tested expression, the lower bound and the upper bound.
                 match (&operands.1, &operands.2) {
                     (Expr::Literal(low), Expr::Literal(high))
                         if low.is_null() || high.is_null() || low > high =>

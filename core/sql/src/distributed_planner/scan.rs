@@ -1,4 +1,8 @@
 //! Scan planning: shard pruning, index selection and selectivity estimates.
+//!
+//! A `Fragment` is a physical subplan with the `Location` of its output. `Location::Anywhere` runs
+//! wherever its parent does, as in a correlated subquery that runs entirely on a shard
+//! (`in_shard_subquery`). A reference table has a full copy on every shard.
 
 use super::cost::{DEFAULT_ROWS_PER_VALUE, INEQUALITY_REDUCTION};
 use super::prune::prune_shards;
@@ -104,7 +108,7 @@ impl Planner<'_> {
                 explain,
             });
         }
-        // Global indexes have no row counts.
+        // A table without row counts stores a global index; always consider index access for it.
         let access = if total_rows > SEQ_SCAN_MAX_ROWS || row_counts.is_none() {
             self.choose_access_path(table, columns, conditions)?
         } else {
@@ -260,6 +264,7 @@ impl Planner<'_> {
                     _ => Some(Bounds::Between { low: value, high: Vec::new() }),
                 }
             }
+            // The operands are (tested value, low, high).
             Expr::Between { operands, negated: false }
                 if is_column(&operands.0)
                     && is_constant(&operands.1)

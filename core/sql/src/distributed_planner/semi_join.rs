@@ -2,6 +2,8 @@
 //!
 //! Subquery keys are deduplicated, so the join repeats no row. An anti join is a left join that
 //! keeps only unmatched rows.
+//!
+//! A `Fragment` is a physical subplan together with the location of its output.
 
 use super::{Fragment, Location, Planner};
 use crate::error::SqlResult;
@@ -60,8 +62,9 @@ impl Planner<'_> {
             true => (JoinType::Left, "Anti Join"),
             false => (JoinType::Inner, "Semi Join"),
         };
+        let max_output_rows = u64::MAX;
         let mut fragment =
-            self.plan_join(left, keys, &semi_join.on, join_type, required, u64::MAX)?;
+            self.plan_join(left, keys, &semi_join.on, join_type, required, max_output_rows)?;
         if semi_join.is_anti {
             let is_unmatched = Expr::IsNull {
                 operand: Expr::Column(semi_join.keys.columns[0]).into(),

@@ -1,4 +1,8 @@
 //! ORDER BY, LIMIT, DISTINCT and set operations, pushed down to shards where possible.
+//!
+//! A `Fragment` is a physical subplan with the location of its output; `gather` moves that output to
+//! the gateway. `needed` holds the columns that the parent operator reads, and `required` adds the
+//! sort keys.
 
 use super::recursive::push_limit_into_cte;
 use super::{Fragment, Location, Planner};
@@ -204,6 +208,9 @@ impl Planner<'_> {
     }
 }
 
+/// A single node that can produce all fragments, if any. An `Anywhere` fragment can run on any node,
+/// and a `Replicated` one on any shard.
+
 fn common_single_node(fragments: &[Fragment]) -> Option<Location> {
     let mut location = Location::Anywhere;
     for fragment in fragments {
@@ -231,6 +238,8 @@ fn common_single_node(fragments: &[Fragment]) -> Option<Location> {
     }
     Some(location)
 }
+
+/// The fragments' shards, if all fragments run on exactly the same ones.
 
 fn common_shards(fragments: &[Fragment]) -> Option<Vec<usize>> {
     let shards = |fragment: &Fragment| match &fragment.location {

@@ -1,5 +1,6 @@
 //! Window functions run on the shards if each window partition is on a single shard, and
-//! otherwise at the gateway.
+//! otherwise at the gateway (the coordinator). A `Fragment` is a physical subplan together with the
+//! location of its output.
 
 use super::{Fragment, Planner};
 use crate::error::SqlResult;
@@ -58,7 +59,7 @@ impl Planner<'_> {
             windows.push(PhysicalWindow {
                 function: call.function,
                 args,
-                aggregate: aggregate,
+                aggregate,
                 partition_by,
                 order_by,
                 frame: call.frame.clone(),

@@ -58,7 +58,8 @@ pub struct PhysicalAggregate {
 #[derive(Clone, Debug)]
 pub(super) enum Accumulator {
     Count(i64),
-    /// Integers are summed exactly, apart from doubles; `float_sum` is `None` until the first double.
+    /// Integers are summed exactly, and doubles separately; `float_sum` is `None` until the first
+    /// double.
     Sum {
         count: i64,
         int_sum: i128,
@@ -230,6 +231,7 @@ impl Executor<'_> {
             for ((call, state), distinct_values) in
                 aggregate.calls.iter().zip(states).zip(&mut groups.distinct_values)
             {
+                // The offset is unique per group, so it can serve as the group ID for DISTINCT.
                 self.accumulate(call, row.values, state_offset, state, distinct_values)?;
             }
             Ok(RowFlow::Continue)
@@ -261,6 +263,7 @@ impl Executor<'_> {
         if value.is_null() && call.function != Aggregate::First {
             return Ok(());
         }
+        // `intern` returns (ID, whether the pair is new).
         if call.distinct
             && !distinct_values.intern(&[Value::Integer(group_id as i64), value.clone()]).1
         {
@@ -397,6 +400,8 @@ impl Accumulator {
         Ok(())
     }
 
+    /// Appends the partial state. A two-column state is (count, value); for `Selected`, the count
+    /// is 1 if there is a value and 0 otherwise.
     fn write_partial(&self, function: Aggregate, row: &mut Vec<Value>) {
         match self {
             Self::Count(count) => row.push(Value::Integer(*count)),
@@ -482,6 +487,7 @@ impl Accumulator {
             Self::Selected(_) => {
                 let has_value = partial.len() == 2 && *first == Value::Integer(1);
                 if has_value || partial.len() == 1 && !last.is_null() {
+                    // The dialect has no effect on this accumulator.
                     return self.add(function, last.clone(), Dialect::Sqlite);
                 }
             }
@@ -501,6 +507,7 @@ impl Accumulator {
             Self::Sum { count, int_sum, float_sum } => {
                 let total = float_sum.unwrap_or(0.0) + *int_sum as f64;
                 match function {
+                    // SQLite's `total()` returns 0.0 instead of NULL for empty input.
                     Aggregate::Total => Value::Real(total),
                     _ if *count == 0 => Value::Null,
                     Aggregate::Avg if float_sum.is_none() && !dialect.is_sqlite() => {

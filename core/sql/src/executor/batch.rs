@@ -24,6 +24,7 @@ pub(super) struct ChunkSelection<'b> {
     pub(super) chunk: &'b Chunk,
     /// Selection vector; `None` selects all rows.
     pub(super) selection: Option<Vec<u32>>,
+    /// Number of columns.
     pub(super) width: usize,
 }
 
@@ -91,6 +92,8 @@ impl<'b> Batch<'b> {
         RowRef::transient(scratch)
     }
 
+    /// Maps a column of the batch to the input that holds it and its position in that input.
+
     fn locate_column(&self, mut pos: usize) -> Option<(&ChunkSelection<'b>, usize)> {
         for input in &self.inputs {
             if pos < input.width {
@@ -129,6 +132,7 @@ impl<'b> Batch<'b> {
     pub(super) fn select(&self, selection: &[u32]) -> Self {
         let inputs = self.inputs.iter().map(|input| {
             let existing = input.selection.as_deref();
+            // Compose the two selections. Without an existing one, `gather` returns `selection`.
             let selection = gather(existing.unwrap_or(selection), existing.and(Some(selection)));
             ChunkSelection { selection: Some(selection.into_owned()), ..*input }
         });
@@ -232,6 +236,7 @@ pub fn visit_scanned_columns(
             visit_scanned_columns(&join.right, join.is_vectorizable().then_some(&right), visit);
             join.residual.iter().for_each(|it| visit_subquery_scans(it, visit));
         }
+        // A probe looks up the rows that match the outer row of a correlated subquery.
         PhysicalPlan::Probe(probe) => {
             let mut required = Vec::new();
             probe.keys.iter().for_each(|(_, key)| collect_columns(key, &mut required));
@@ -261,7 +266,8 @@ fn visit_subquery_scans(expr: &PhysicalExpr, visit: &mut ScanVisitor<'_>) {
 }
 
 impl Executor<'_> {
-    /// On failure, restores the meter, disables vectorization from then on and returns false.
+    /// Runs `operation`. On failure, restores the meter (the query's resource accounting), disables
+    /// vectorization from then on and returns false.
     pub(super) fn try_vectorized(&self, operation: &mut dyn FnMut() -> SqlResult<()>) -> bool {
         let meter = self.meter;
         let (remaining_rows, buffered, probe_table_count) = (

@@ -21,7 +21,7 @@ const MAX_DIRECT_SLOTS: u64 = 1 << 24;
 #[derive(Clone, Debug, Default)]
 pub(super) struct BatchInterner(Vec<Level>);
 
-/// Maps (prefix ID, column value) to the ID of the longer prefix.
+/// Maps (ID of the key's earlier columns, this column's value) to the ID of the longer prefix.
 #[derive(Clone, Debug, Default)]
 struct Level {
     /// If `None`, values are encoded as their ID in `values`.
@@ -46,6 +46,7 @@ struct Bucket {
 impl Level {
     #[inline(always)]
     fn find_bucket(buckets: &[Bucket], code: i64, prefix: u32) -> usize {
+        // The shift keeps the prefix clear of the low bits, in which small codes differ.
         let hash = (code as u64 ^ u64::from(prefix) << 36).wrapping_mul(HASH_MULTIPLIER);
         let mask = buckets.len() - 1;
         // Start at the top log2(len) bits of the hash, on both 32-bit and 64-bit targets.
@@ -148,9 +149,11 @@ impl Level {
         }
     }
 
+    /// The value's dictionary ID, or -1, which matches no key, if it is unknown and not inserted.
     fn encode(&mut self, value: Value, insert_missing: bool) -> i64 {
         let id = if insert_missing {
-            Some(self.values.intern(&[value]).0)
+            let (id, _) = self.values.intern(&[value]);
+            Some(id)
         } else {
             self.values.find(&[value])
         };
@@ -192,8 +195,8 @@ impl BatchInterner {
         for key in values.chunks(self.0.len().max(1)) {
             let mut id = [0];
             for (level, value) in self.0.iter_mut().zip(key) {
-                let code = level.encode(value.clone(), true);
-                level.extend_prefixes(&mut id, &[code], &[], true);
+                let code = level.encode(value.clone(), /* insert_missing */ true);
+                level.extend_prefixes(&mut id, &[code], &[], /* insert_missing */ true);
             }
         }
     }
@@ -222,6 +225,7 @@ impl BatchInterner {
                 );
                 continue;
             }
+            // For a dictionary-encoded column, encode each entry once instead of once per row.
             let dictionary = vector.small_dictionary();
             let value = |pos: usize| {
                 dictionary.map_or_else(|| vector.value(pos), |(_, entries)| entries[pos].clone())

@@ -141,7 +141,8 @@ impl ColumnVector<'static> {
             {
                 return Self::from_values(values);
             }
-            codes.push(keys.intern(core::slice::from_ref(value)).0 as u32);
+            let (code, _) = keys.intern(core::slice::from_ref(value));
+            codes.push(code as u32);
         }
         let dictionary = (0..keys.len()).map(|id| keys.key(id)[0].clone());
         Self::Dictionary(codes.into(), dictionary.collect())
@@ -153,6 +154,7 @@ impl ColumnVector<'static> {
             if old_len == 0 {
                 this.data_type = other.data_type;
             }
+            // An all-NULL vector is compatible with any type.
             if this.data_type == other.data_type
                 || !other.nulls.is_empty() && !other.nulls.contains(&false)
             {

@@ -19,6 +19,7 @@ impl Executor<'_> {
         }
     }
 
+    /// A lower bound on the number of rows that `plan` produces; 0 if unknown.
     fn min_rows(&self, plan: &PhysicalPlan) -> u64 {
         let rows = match plan {
             PhysicalPlan::Project(input, _) => return self.min_rows(input),
@@ -28,6 +29,7 @@ impl Executor<'_> {
             PhysicalPlan::Series(args)
                 if !args.iter().any(super::batch::has_correlated_subquery) =>
             {
+                // The bounds of `generate_series` are its start, stop and step.
                 match self.series_bounds(args) {
                     Ok(Some([start, stop, 1])) if start <= stop => return stop.abs_diff(start),
                     _ => None,

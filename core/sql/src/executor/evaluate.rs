@@ -150,7 +150,7 @@ impl Executor<'_> {
                 let is_match = match (text, pattern) {
                     (Value::Null, _) | (_, Value::Null) => None,
                     (Value::Text(text), Value::Text(pattern)) => {
-                        // Long strings count toward cancellation checks.
+                        // Charge long strings to the work budget, which also checks for cancellation.
                         if text.len() >= LONG_STRING_BYTES {
                             super::report_progress(
                                 self.meter.budget,
@@ -282,6 +282,7 @@ impl Executor<'_> {
             Expr::Cast(operand, data_type) => {
                 cast(&self.evaluate(operand, row)?, *data_type, self.dialect)
             }
+            // `Coerce` is an integer overflow check in PostgreSQL, and type affinity in SQLite.
             Expr::Coerce(operand, data_type) if !self.dialect.is_sqlite() => {
                 self.evaluate_range_checked(operand, *data_type, row)
             }

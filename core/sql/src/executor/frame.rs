@@ -11,7 +11,8 @@ use alloc::vec::Vec;
 use core::cmp::Ordering;
 use core::ops::Range;
 
-/// EXCLUDE splits a frame into up to three ranges; any may be empty.
+/// EXCLUDE splits a frame into the rows before the excluded ones, the current row if it is kept,
+/// and the rows after them. Any range may be empty; without EXCLUDE only the first is used.
 pub(super) type FrameRanges = [Range<usize>; 3];
 
 pub(super) struct WindowPartition<'p> {
@@ -233,12 +234,14 @@ impl<'c> SlidingAggregate<'c> {
                 (Accumulator::new(self.call.function), KeyInterner::default());
             ranges.clone()
         };
+        // The whole frame is one aggregation group.
+        let group_id = 0;
         for pos in ranges_to_add.into_iter().flatten() {
             executor.charge_rows(1)?;
             executor.accumulate(
                 self.call,
                 row(pos),
-                0,
+                group_id,
                 &mut self.state,
                 &mut self.distinct_values,
             )?;

@@ -32,6 +32,7 @@ pub(super) fn call(function: Function, args: &[Value], dialect: Dialect) -> SqlR
     let first = args.first().unwrap_or(&Value::Null);
     let second = args.get(1);
     let is_random = matches!(function, Function::Uniform | Function::Zipf);
+    // In the PostgreSQL dialect, `length` is the only other function here that accepts `bytea`.
     if let (Value::Bytes(bytes), false) = (first, dialect.is_sqlite() || accepts_null || is_random)
     {
         let message = format!("function {}(bytea) does not exist", function.name());

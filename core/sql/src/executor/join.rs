@@ -31,6 +31,7 @@ pub struct HashJoin {
 #[derive(Debug)]
 pub(super) struct JoinHashTable {
     pub(super) rows: Vec<Row>,
+    /// Assigns a dense ID to each distinct join key.
     pub(super) keys: KeyInterner,
     /// First row per key ID. `next` chains rows with equal keys, up to `NO_ENTRY`.
     pub(super) chain_heads: Vec<u32>,
@@ -68,6 +69,7 @@ impl Executor<'_> {
             };
             let mut has_match = false;
             while pos != NO_ENTRY {
+                // Each candidate pair counts against the statement's work limit.
                 self.charge_rows(1)?;
                 joined.truncate(join.left_width);
                 joined.extend_from_slice(&table.rows[pos as usize]);

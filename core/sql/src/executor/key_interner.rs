@@ -6,7 +6,7 @@ use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
 use shardlab_base::hash::StableHasher;
 
-/// All keys must have the same width. NULL equals NULL.
+/// All keys must have the same `width` (number of values). NULL equals NULL.
 #[derive(Clone, Debug, Default)]
 pub struct KeyInterner {
     width: usize,

@@ -7,6 +7,8 @@ use crate::value::Value;
 use alloc::vec::Vec;
 
 impl Executor<'_> {
+    /// Joins each input row with the subquery's rows. With `preserve_unmatched` (a LEFT JOIN), an
+    /// input row without any is padded with `subquery_width` NULLs.
     pub(super) fn execute_lateral(
         &self,
         input: &PhysicalPlan,
@@ -19,6 +21,7 @@ impl Executor<'_> {
         self.execute(input, &mut |left| {
             let (mut is_unmatched, mut flow) = (true, RowFlow::Continue);
             let mut emit_joined = |right: &[Value]| {
+                // Count the row against the query's work limit.
                 self.charge_rows(1)?;
                 is_unmatched = false;
                 joined.clear();
@@ -28,6 +31,7 @@ impl Executor<'_> {
                 Ok(flow)
             };
             match query {
+                // An uncorrelated subquery was computed once, by an earlier stage of the plan.
                 SubPlan::Materialized(stage) => {
                     for row in self.stage_output(*stage)?.rows() {
                         if emit_joined(row)? == RowFlow::Stop {
@@ -53,6 +57,7 @@ impl Executor<'_> {
 
     /// Start, stop and step; `None` if any is NULL.
     pub(super) fn series_bounds(&self, args: &[PhysicalExpr]) -> SqlResult<Option<[i64; 3]>> {
+        // The step defaults to 1.
         let mut bounds = [1; 3];
         for (number, arg) in bounds.iter_mut().zip(args) {
             *number = match self.evaluate(arg, &[])? {
@@ -66,7 +71,8 @@ impl Executor<'_> {
                 }
             };
         }
-        if bounds[2] == 0 {
+        let [_, _, step] = bounds;
+        if step == 0 {
             return Err(SqlError::new(
                 SqlState::InvalidParameterValue,
                 "step size cannot equal zero",

@@ -2,6 +2,9 @@
 //!
 //! Operators push borrowed rows into a sink, which may stop them early. A row is copied only when
 //! it is retained.
+//!
+//! A distributed query is a sequence of stages. Each is a `PhysicalPlan` that runs on the gateway
+//! (the coordinating node) or on shards, and may read the outputs of earlier stages by index.
 
 mod aggregate;
 mod batch;
@@ -74,7 +77,9 @@ pub type PhysicalExpr = Expr<ColumnSlot, SubPlan>;
 #[derive(Clone, Debug, PartialEq)]
 pub enum PhysicalPlan {
     Values(Vec<Vec<PhysicalExpr>>),
+    /// Reads the named table.
     Scan(String, AccessPath),
+    /// Reads the output of the stage with this index.
     StageOutput(usize),
     /// Yields the rows that match the outer row of a correlated subquery.
     Probe(Rc<SubqueryProbe>),
@@ -96,6 +101,7 @@ pub enum PhysicalPlan {
         count: Option<u64>,
     },
     Distinct(Box<Self>),
+    /// Keeps the first row for each value of the columns at these positions.
     DistinctOn(Box<Self>, Vec<usize>),
     Lateral {
         input: Box<Self>,
@@ -315,6 +321,7 @@ impl Executor<'_> {
                         return Ok(RowFlow::Stop);
                     }
                 }
+                // Partial aggregates are stored in blocks, apart from ordinary rows.
                 for block in &stage_output.blocks {
                     for row in block.rows() {
                         self.charge_rows(1)?;
@@ -402,19 +409,17 @@ impl Executor<'_> {
                 self.execute(input, &mut |row| {
                     key.clear();
                     key.extend(positions.iter().map(|pos| row.values[*pos].clone()));
-                    if !keys.intern(&key).1 {
+                    let (_, is_new) = keys.intern(&key);
+                    if !is_new {
                         return Ok(RowFlow::Continue);
                     }
                     self.charge_memory(key.len())?;
                     sink(row)
                 })
             }
-            PhysicalPlan::Lateral {
-                input,
-                subquery: query,
-                subquery_width: width,
-                preserve_unmatched: outer,
-            } => self.execute_lateral(input, query, *width, *outer, sink),
+            PhysicalPlan::Lateral { input, subquery, subquery_width, preserve_unmatched } => {
+                self.execute_lateral(input, subquery, *subquery_width, *preserve_unmatched, sink)
+            }
             PhysicalPlan::Set(operator, inputs) => self.set_operation(*operator, inputs, sink),
         }
     }
@@ -450,11 +455,13 @@ impl Executor<'_> {
             self.charge_rows(1)?;
             sink(RowRef::shared(row))
         };
+        // A batched lookup probes the index once per distinct key from an earlier stage.
         if let AccessPath::Batch { index, stage, key_positions: positions } = access {
             let mut seen = KeyInterner::default();
             for row in self.stage_output(*stage)?.rows() {
                 let key: Vec<Value> = positions.iter().map(|pos| row[*pos].clone()).collect();
-                if seen.intern(&key).1
+                let (_, is_new) = seen.intern(&key);
+                if is_new
                     && partition.scan_index(*index, &key, None, None, &mut emit)? == RowFlow::Stop
                 {
                     return Ok(RowFlow::Stop);

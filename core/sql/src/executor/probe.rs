@@ -22,6 +22,8 @@ pub struct SubqueryProbe {
     pub(super) keys: Vec<(PhysicalExpr, PhysicalExpr)>,
 }
 
+/// Each probe with the hash table built for it.
+
 pub(super) type ProbeTables = Vec<(Rc<SubqueryProbe>, ProbeTable)>;
 
 #[derive(Clone, Debug)]
@@ -64,6 +66,7 @@ impl Executor<'_> {
         probe: &Rc<SubqueryProbe>,
         sink: &mut RowSink<'_>,
     ) -> SqlResult<RowFlow> {
+        // The resource meter also caches the hash tables.
         let (table_index, tables) = (self.ensure_probe_table(probe)?, &self.meter.probe_tables);
         let key = probe.keys.iter().map(|(outer, _)| self.evaluate(outer, &[]));
         let key = key.collect::<SqlResult<Vec<_>>>()?;
@@ -74,7 +77,8 @@ impl Executor<'_> {
             ProbeTable::Chunks(index, _) => {
                 let vectors: Vec<_> =
                     key.into_iter().map(|it| ColumnVector::from_values(vec![it])).collect();
-                index.first_matches(&vectors, 1)[0]
+                let key_count = 1;
+                index.first_matches(&vectors, key_count)[0]
             }
         };
         let chunks = self.chunks(&probe.input).unwrap_or_default();
@@ -117,10 +121,8 @@ impl Executor<'_> {
                 chunks
                     .iter()
                     .for_each(|it| offsets.push(offsets[offsets.len() - 1] + it.rows.len()));
-                table = Some(ProbeTable::Chunks(
-                    self.build_join_index(&probe.input, &[], &probe.keys)?.1,
-                    offsets,
-                ));
+                let (_, index) = self.build_join_index(&probe.input, &[], &probe.keys)?;
+                table = Some(ProbeTable::Chunks(index, offsets));
                 Ok(())
             });
         }

@@ -29,7 +29,7 @@ pub(super) fn uniform(args: &[Value]) -> SqlResult<Value> {
     }
 }
 
-/// A rank in `1..=count` with probability proportional to 1 / k^skew.
+/// A rank in `1..=count` with probability proportional to 1 / rank^skew.
 ///
 /// Uses rejection sampling with an envelope that is constant between powers of two.
 /// Bucket `i` holds the ranks `2^i..2^(i + 1)`. Fixed-point math keeps results portable.

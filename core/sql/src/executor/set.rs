@@ -19,7 +19,8 @@ impl Executor<'_> {
                 for input in inputs {
                     let flow = self.execute(input, &mut |row| {
                         if !operator.all {
-                            if !keys.intern(row.values).1 {
+                            let (_, is_new) = keys.intern(row.values);
+                            if !is_new {
                                 return Ok(RowFlow::Continue);
                             }
                             self.charge_memory(row.values.len())?;

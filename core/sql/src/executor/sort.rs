@@ -44,14 +44,16 @@ pub(super) fn compare_values(
 }
 
 fn sort_rows(rows: &mut [(u32, Row)], keys: &[SortColumn]) {
-    rows.sort_by(|left, right| compare(&left.1, &right.1, keys).then(left.0.cmp(&right.0)));
+    rows.sort_by(|(left_arrival, left), (right_arrival, right)| {
+        compare(left, right, keys).then(left_arrival.cmp(right_arrival))
+    });
 }
 
 /// Input with more sorted runs than this is sorted from scratch instead of merged.
 const MAX_RUNS: usize = 64;
 const MIN_TOP_K_BUFFER_ROWS: usize = 32;
 
-/// Splits rows into sorted runs: at most one per presorted shard.
+/// Splits rows into maximal sorted runs; `None` if there are more than `MAX_RUNS`.
 fn sorted_runs<'r>(rows: &'r [Row], keys: &[SortColumn]) -> Option<Vec<&'r [Row]>> {
     let (mut runs, mut run_start) = (Vec::new(), 0);
     for pos in 1..=rows.len() {
@@ -144,6 +146,8 @@ impl Executor<'_> {
         sink: &mut RowSink<'_>,
     ) -> SqlResult<RowFlow> {
         self.check_cross_join(input)?;
+        // An earlier plan stage concatenates the shards' results. If each shard sorted its rows,
+        // merging them is enough.
         if let (PhysicalPlan::StageOutput(stage), Some(limit)) = (input, limit) {
             let rows = self.stage_output(*stage)?.rows();
             if let Some(runs) = sorted_runs(rows, keys) {

@@ -1,4 +1,4 @@
-//! Materialized stage results.
+//! Materialized results of a stage: a part of a distributed plan whose rows later parts read.
 
 use super::KeyInterner;
 use crate::value::{Row, Value};

@@ -33,11 +33,13 @@ impl Moments {
         let square = match &value {
             Value::Integer(number) => return self.add(Value::Numeric(Decimal::from(*number))),
             Value::Numeric(number) => Value::Numeric(multiply(number, number)?),
+            // A single double has no deviation from its mean. `merge` rejects other types.
             _ => Value::Real(0.0),
         };
         self.merge(&[Value::Integer(1), value, square])
     }
 
+    /// The input for `merge`: the count, followed by `float_moments` or `decimal_sums`.
     pub(super) fn partial_state(&self) -> [Value; 3] {
         let (count, (sum, squares)) = (Value::Integer(self.count), self.decimal_sums.clone());
         match self.float_moments {
@@ -72,6 +74,7 @@ impl Moments {
         Ok(())
     }
 
+    /// The sample or population variance, or its square root if `stddev`.
     pub(super) fn result(&self, sample: bool, stddev: bool) -> SqlResult<Value> {
         let degrees_of_freedom = self.count - i64::from(sample);
         if degrees_of_freedom <= 0 {

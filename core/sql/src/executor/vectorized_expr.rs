@@ -16,7 +16,7 @@ const FALSE: u8 = 0;
 const UNKNOWN: u8 = 1;
 pub(super) const TRUE: u8 = 2;
 
-/// Products of this scale or more are left to the row-at-a-time path.
+/// Products with this many decimal places or more are left to the row-at-a-time path.
 const PRODUCT_SCALE_LIMIT: u16 = 100;
 
 fn encode_truth(truth: Option<bool>) -> u8 {
@@ -182,8 +182,9 @@ impl Executor<'_> {
         Ok(vectors)
     }
 
-    /// Visits each row. If `expr` is constant or reads one dictionary column, visits each entry
-    /// instead and returns the rows' codes.
+    /// Visits each row and returns `None`. If `expr` reads only one column with a small dictionary,
+    /// visits each dictionary entry instead and returns every row's index into the dictionary (its
+    /// code). A constant `expr` is treated as a dictionary with one entry.
     fn for_each_input_row(
         &self,
         expr: &PhysicalExpr,
@@ -217,7 +218,7 @@ impl Executor<'_> {
         Ok(None)
     }
 
-    /// The fast path: never raises an error or charges the meter.
+    /// The fast path for values stored as `i64`s. Never fails or counts against the work limit.
     fn evaluate_primitive<'b>(
         &self,
         expr: &PhysicalExpr,
@@ -230,7 +231,7 @@ impl Executor<'_> {
                 return PrimitiveVector::from_values(&[value]);
             }
             Expr::Chain { first, rest } => (first, rest, u64::MAX),
-            // Each step must fit into the type.
+            // Every intermediate result of the operator chain must fit the target integer type.
             Expr::Coerce(operand, data_type) if !self.dialect.is_sqlite() => {
                 match (&**operand, data_type) {
                     (Expr::Chain { first, rest }, Type::SmallInt) => (first, rest, i16::MAX as u64),
@@ -285,16 +286,12 @@ impl Executor<'_> {
                 self.compare_primitive(&operands.0, *op, &operands.1, batch)
             }
             Expr::Between { operands, negated } => {
-                let low = self.compare_primitive(
-                    &operands.0,
-                    Comparison::GreaterEqual,
-                    &operands.1,
-                    batch,
-                );
-                let high =
-                    self.compare_primitive(&operands.0, Comparison::LessEqual, &operands.2, batch);
+                let (value, lower, upper) = &**operands;
+                let low = self.compare_primitive(value, Comparison::GreaterEqual, lower, batch);
+                let high = self.compare_primitive(value, Comparison::LessEqual, upper, batch);
                 low.zip(high).map(|(mut low, high)| {
-                    combine_truths(&mut low, &high, true);
+                    let is_and = true;
+                    combine_truths(&mut low, &high, is_and);
                     if *negated { not(low) } else { low }
                 })
             }

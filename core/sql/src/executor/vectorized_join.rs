@@ -1,4 +1,5 @@
-//! Vectorized hash join. Only required columns of the build side are materialized.
+//! Vectorized hash join. The right input is the build side, of which only required columns are
+//! materialized; the left input probes it. Each join key is a (left, right) pair of expressions.
 
 use super::batch::{
     Batch, ChunkSelection, collect_columns, has_correlated_subquery, positions_except,
@@ -19,6 +20,7 @@ const MAX_OUTPUT_BATCH: usize = 4096;
 #[derive(Clone, Debug)]
 pub(super) struct JoinIndex {
     keys: Vec<ColumnVector<'static>>,
+    /// Assigns consecutive IDs to distinct keys.
     interner: BatchInterner,
     /// First row per key ID. `next` chains rows with equal keys, up to `NO_ENTRY`.
     chain_heads: Vec<u32>,
@@ -28,9 +30,11 @@ pub(super) struct JoinIndex {
 }
 
 impl JoinIndex {
+    /// With `untyped`, keys are compared as general values instead of as primitives of one type.
     fn new(keys: Vec<ColumnVector<'static>>, len: usize, untyped: bool) -> Self {
         let mut interner = BatchInterner::new(&keys, untyped);
-        let ids = interner.key_ids(&keys, len, true);
+        let insert_missing = true;
+        let ids = interner.key_ids(&keys, len, insert_missing);
         let (mut chain_heads, mut next) = (vec![NO_ENTRY; interner.len()], vec![NO_ENTRY; len]);
         let mut is_unique = chain_heads.len() == len;
         for pos in (0..len).rev() {
@@ -44,11 +48,14 @@ impl JoinIndex {
         Self { keys, interner, chain_heads, next, is_unique }
     }
 
+    /// The first matching build row for each probe row, or `NO_ENTRY`.
     pub(super) fn first_matches(&mut self, vectors: &[ColumnVector<'_>], len: usize) -> Vec<u32> {
         if !self.interner.accepts(vectors) {
+            // The probe keys have other types than the build keys, so rebuild the index untyped.
             *self = Self::new(core::mem::take(&mut self.keys), self.next.len(), true);
         }
-        let mut ids = self.interner.key_ids(vectors, len, false);
+        let insert_missing = false;
+        let mut ids = self.interner.key_ids(vectors, len, insert_missing);
         if !self.is_unique {
             for id in &mut ids {
                 *id = self.chain_heads.get(*id as usize).copied().unwrap_or(NO_ENTRY);
@@ -123,6 +130,7 @@ impl Executor<'_> {
                 .iter_mut()
                 .for_each(|vector| vector.append(&ColumnVector::from_values(vec![Value::Null])));
         } else if null_row == 0 {
+            // The build side is empty.
             return Ok(());
         }
         let mut chunk = Chunk::from_rows(Vec::new());
@@ -163,6 +171,7 @@ impl Executor<'_> {
             }
             let (mut left_rows, mut right_rows) = (Vec::new(), Vec::new());
             for row in if is_outer { (0..batch.len as u32).collect() } else { matched } {
+                // `min` maps `NO_ENTRY` to the all-NULL row.
                 let mut pos = first_matches[row as usize].min(null_row);
                 loop {
                     left_rows.push(row);

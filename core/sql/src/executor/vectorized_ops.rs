@@ -1,4 +1,8 @@
 //! Vectorized aggregation, filtering and top-k.
+//!
+//! Aggregate states form one flat array, with one state per group and call. A group's *state
+//! offset* is the index of its first state. *Raw* values are primitives encoded as `i64`.
+//! *Charging* rows counts them against the statement's work limit.
 
 use super::aggregate::{Accumulator, GroupStates};
 use super::batch::{Batch, aggregate_columns, has_correlated_subquery, materialized_columns};
@@ -77,11 +81,14 @@ impl Executor<'_> {
             let vectors = self.evaluate_vectors(&mut aggregate.keys.iter(), batch)?;
             if !interner.accepts(&vectors) {
                 // Keys of different types may be equal, so switch to comparing values.
-                interner = BatchInterner::new(&vectors, !state_offsets.is_empty());
+                let untyped = !state_offsets.is_empty();
+                interner = BatchInterner::new(&vectors, untyped);
                 interner.insert(&groups.keys);
             }
-            let ids = interner.key_ids(&vectors, batch.len, true);
+            let insert_missing = true;
+            let ids = interner.key_ids(&vectors, batch.len, insert_missing);
             groups.grow(self, aggregate, interner.len() - state_offsets.len())?;
+            // IDs are assigned in order of appearance, so one pass finds each new group's key.
             let mut row = 0;
             while state_offsets.len() < interner.len() {
                 if ids[row] as usize == state_offsets.len() {
@@ -92,6 +99,7 @@ impl Executor<'_> {
                 }
                 row += 1;
             }
+            // Look up each row's offset. Without grouping keys, all IDs and offsets are zero.
             let state_offsets =
                 if vectors.is_empty() { ids.into() } else { gather(&state_offsets, Some(&ids)) };
             for (pos, call) in aggregate.calls.iter().enumerate() {
@@ -143,6 +151,7 @@ impl Executor<'_> {
             None => Vec::new(),
         };
         let Some(argument) = &call.argument else {
+            // `count(*)`.
             for (row, state_offset) in state_offsets.iter().enumerate() {
                 if let Accumulator::Count(count) = &mut states[*state_offset as usize] {
                     *count += i64::from(!is_null(&skipped, row));
@@ -213,6 +222,7 @@ impl Executor<'_> {
         for chunk in chunks {
             let rows = &chunk.rows;
             let Ok(batch) = self.filter_batch(conditions, Batch::from_chunk(chunk)) else {
+                // Retry row by row: the consumer may stop before the row that caused the error.
                 for row in rows.iter() {
                     self.charge_rows(1)?;
                     if self.satisfies(conditions, row)?

@@ -58,7 +58,7 @@ impl Executor<'_> {
         let partition_key_count = window.partition_by.len();
         let mut keyed_rows: Vec<KeyedRow> = Vec::with_capacity(rows.len());
         for (pos, row) in rows.iter().enumerate() {
-            let exprs = window.partition_by.iter().chain(window.order_by.iter().map(|it| &it.0));
+            let exprs = window.partition_by.iter().chain(window.order_by.iter().map(|(expr, ..)| expr));
             let keys = exprs.map(|expr| self.evaluate(expr, row)).collect::<SqlResult<_>>()?;
             keyed_rows.push(KeyedRow { row_index: pos, keys });
         }
@@ -140,6 +140,7 @@ impl Executor<'_> {
                 // The first row of the partition determines the bucket count.
                 WindowFunction::Ntile => ntile(&arg(0, 0)?, pos, keyed_rows.len())?,
                 WindowFunction::Lag | WindowFunction::Lead => {
+                    // The arguments are the value, the offset and the default.
                     let offset = match arg(1, pos)? {
                         Value::Integer(offset) => offset,
                         _ if window.args.len() < 2 => 1,

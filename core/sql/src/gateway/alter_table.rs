@@ -2,6 +2,9 @@
 //!
 //! The gateway reads and validates all rows first, so a rejected statement changes nothing.
 //! Resharding moves only rows whose shard changes; adding or dropping a column rewrites the table.
+//!
+//! A scanned row ends with its row ID. A `Reference` table has a copy on every shard. A *round* is
+//! a batch of shard requests that completes before the next is sent.
 
 use super::Gateway;
 use super::dml::{Continuation, as_row_id, column_position};
@@ -37,7 +40,7 @@ pub(super) struct PendingAlter {
 struct DroppedColumn(usize);
 
 impl DroppedColumn {
-    /// Returns false if `positions` includes the dropped column.
+    /// Renumbers `positions`. Returns false if they included the dropped column.
     fn shift(&self, positions: &mut [usize]) -> bool {
         let unaffected = !positions.contains(&self.0);
         positions.iter_mut().for_each(|position| *position -= usize::from(*position > self.0));
@@ -116,7 +119,8 @@ impl Gateway {
     pub(super) fn plan_full_scan(&self, table: &Rc<Table>) -> SqlResult<QueryExecution> {
         let mut binder = Binder::new(&self.catalog, self.settings.dialect);
         let (plan, _) = binder.bind_dml_target(table, None, &[])?;
-        self.plan_read(plan, &binder.columns, false)
+        let is_explain = false;
+        self.plan_read(plan, &binder.columns, is_explain)
     }
 
     pub(super) fn plan_alter_table(
@@ -223,8 +227,8 @@ impl Gateway {
                 }
             }
         }
-        // An ASYNC index may have admitted duplicates, which a shard would reject midway through
-        // the rewrite.
+        // An asynchronously maintained global index may have admitted duplicates. If it is now
+        // local (has no backing table), a shard would reject them midway through the rewrite.
         for index in new.indexes.iter().filter(|it| it.backing_table.is_none()) {
             new.check_unique(index, &rows)?;
         }

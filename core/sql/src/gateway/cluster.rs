@@ -71,8 +71,8 @@ impl Cluster {
     }
 
     /// Runs a statement in session 0. Fails instead of blocking.
-    pub fn run_statement(&mut self, run_statement: &Statement) -> SqlResult<Reply> {
-        match self.start(0, run_statement) {
+    pub fn run_statement(&mut self, statement: &Statement) -> SqlResult<Reply> {
+        match self.start(0, statement) {
             Progress::Done(reply) => reply,
             Progress::Blocked => {
                 self.cancel(0);
@@ -118,7 +118,8 @@ impl Cluster {
     /// Cancels the session's blocked statement.
     pub fn cancel(&mut self, session: u32) {
         if let Some(index) = self.waiting.iter().position(|(other, _)| *other == session) {
-            self.waiting.remove(index).1.abort(&mut self.gateway);
+            let (_, mut job) = self.waiting.remove(index);
+            job.abort(&mut self.gateway);
         }
     }
 

@@ -18,7 +18,8 @@ use alloc::vec;
 use alloc::vec::Vec;
 
 impl Gateway {
-    /// Starts the prepare phase. A transaction without writes commits immediately.
+    /// Starts the prepare phase, unless serializable snapshot isolation (`ssi`) rejects the
+    /// transaction. A transaction without writes commits immediately.
     pub(super) fn begin_commit(&mut self, txn_id: TxnId, reply: Reply) -> SqlResult<JobState> {
         self.transactions.ssi.check(txn_id)?;
         let requests = self.prepare_requests(txn_id);
@@ -108,7 +109,8 @@ impl Gateway {
         }
     }
 
-    /// Aborts an autocommit transaction, or fails an explicit one back to its last savepoint.
+    /// Aborts an autocommit transaction. An explicit one is marked as failed and rolled back to its
+    /// last savepoint.
     pub(super) fn fail_statement(&mut self, txn: StatementTxn) {
         if txn.autocommit {
             self.transactions.abort(txn.txn_id);

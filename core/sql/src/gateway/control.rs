@@ -67,6 +67,7 @@ impl Gateway {
                 if let Some(txn) = txn {
                     let enables_writes =
                         modes.read_only == Some(false) && txn.modes.read_only == Some(true);
+                    // These modes cannot change once the first query has taken a snapshot.
                     let restricted_modes = [
                         (modes.level.is_some(), "ISOLATION LEVEL"),
                         (modes.deferrable.is_some(), "DEFERRABLE"),
@@ -88,10 +89,13 @@ impl Gateway {
                 command_complete("SET")
             }
             (TransactionControl::Commit, Some(txn_id)) if !failed => {
+                // `autocommit` means that the transaction ends with this statement.
                 let txn = StatementTxn { txn_id, autocommit: true };
                 return Ok((command_complete("COMMIT"), Some(txn)));
             }
             (TransactionControl::Prepare(name), Some(txn_id)) if !failed => {
+                // Once all participants have prepared, the transaction is detached from its session
+                // and kept under `name`.
                 let state = JobState::Send {
                     requests: self.prepare_requests(txn_id),
                     next: JobState::Detach(name.clone()).into(),
@@ -135,11 +139,13 @@ impl Gateway {
                 command_complete("SAVEPOINT")
             }
             (TransactionControl::Release(name), Some(txn_id)) => {
-                self.transactions.unwind_savepoint(txn_id, &name.text, false)?;
+                let roll_back = false;
+                self.transactions.unwind_savepoint(txn_id, &name.text, roll_back)?;
                 command_complete("RELEASE")
             }
             (TransactionControl::RollbackTo(name), Some(txn_id)) => {
-                self.transactions.unwind_savepoint(txn_id, &name.text, true)?;
+                let roll_back = true;
+                self.transactions.unwind_savepoint(txn_id, &name.text, roll_back)?;
                 command_complete("ROLLBACK")
             }
         };
@@ -185,6 +191,7 @@ impl Gateway {
         }
         let (mut select, mut targets, mut wait_policy) =
             (select.clone(), Vec::new(), LockWaitPolicy::Wait);
+        // Each base table's name in the query (its alias, if any) and in the catalog.
         let tables = flatten_from(&select.from).into_iter().filter_map(|source| {
             let TableRefKind::Named(table) = &source.kind else { return None };
             let is_cte = query.with.iter().any(|with| with.name.text == table.text);
@@ -196,7 +203,7 @@ impl Gateway {
             if let Some(name) = lock
                 .tables
                 .iter()
-                .find(|locked_table| !tables.iter().any(|it| it.0.text == locked_table.text))
+                .find(|locked_table| !tables.iter().any(|(alias, _)| alias.text == locked_table.text))
             {
                 let message = format!(
                     "relation \"{}\" in locking clause not found in FROM clause",
@@ -216,6 +223,7 @@ impl Gateway {
             row_id_items.push(SelectItem::Expr(Expr { kind, span: name.span, height: 1 }, None));
             targets.push(RowLockTarget {
                 table: table.as_str().into(),
+                // Set below, after binding.
                 row_id_position: 0,
                 strength,
             });
@@ -238,7 +246,8 @@ impl Gateway {
             .iter_mut()
             .zip(output_width..)
             .for_each(|(target, position)| target.row_id_position = position);
-        let read = self.plan_read(bound.plan, &binder.columns, false)?;
+        let is_explain = false;
+        let read = self.plan_read(bound.plan, &binder.columns, is_explain)?;
         let lock = LockingSelect {
             targets,
             wait_policy,

@@ -105,7 +105,7 @@ impl Gateway {
                 });
                 let make_column = |(name, data_type): (&String, Type)| Column {
                     name: name.clone(),
-                    data_type: data_type,
+                    data_type,
                     not_null: false,
                     default: Value::Null,
                     is_identity: false,
@@ -120,7 +120,8 @@ impl Gateway {
                 );
                 return Err(SqlError::at(SqlState::SyntaxError, create.name.span, message));
             }
-            source = Some(self.plan_read(bound.plan, &binder.columns, false)?);
+            let is_explain = false;
+            source = Some(self.plan_read(bound.plan, &binder.columns, is_explain)?);
         }
         if columns.len() > limits::MAX_COLUMNS {
             let message = format!(
@@ -136,6 +137,7 @@ impl Gateway {
             indexes: Vec::new(),
             checks: Vec::new(),
             foreign_keys: Vec::new(),
+            // This placeholder is replaced below, once the keys are known.
             sharding: Sharding::by_column(0, ShardingRule::Hash),
             rowid_alias: None,
         };
@@ -146,6 +148,7 @@ impl Gateway {
         table.sharding = self.resolve_sharding(&table, create.sharding.as_ref())?;
         let table = self.with_checks(table, create)?;
         self.row_counts.insert(table.name.clone(), vec![0; self.settings.shards]);
+        // Row IDs start at 1.
         self.sequences.insert(table.name.clone(), 1);
         self.catalog.tables.insert(table.name.clone(), Rc::clone(&table));
         let next_state = match source {
@@ -197,7 +200,7 @@ impl Gateway {
             }
             columns.push(Column {
                 name,
-                data_type: data_type,
+                data_type,
                 not_null: spec.not_null,
                 default,
                 is_identity: auto_generated,
@@ -206,6 +209,7 @@ impl Gateway {
         Ok(columns)
     }
 
+    /// Adds a PRIMARY KEY or UNIQUE constraint on the columns `names`, as a unique index.
     pub(super) fn add_key(
         &self,
         table: &mut Table,
@@ -230,7 +234,8 @@ impl Gateway {
         {
             table.rowid_alias = Some(*position);
         }
-        // SQLite lets the columns of a primary key be NULL.
+        // SQLite lets the columns of a primary key be NULL. A column that aliases the row ID (such
+        // as SERIAL) always accepts NULL, which is replaced by the next ID.
         if primary && !self.settings.dialect.is_sqlite() {
             columns.iter().for_each(|position| {
                 table.columns[*position].not_null = table.rowid_alias != Some(*position)
@@ -319,7 +324,8 @@ impl Gateway {
         };
         if create.scope != IndexScope::Local {
             // A global index is stored as a table of the same name.
-            self.check_name_conflict(&create.name, false)?;
+            let if_not_exists = false;
+            self.check_name_conflict(&create.name, if_not_exists)?;
             let global_indexes = table.indexes.iter().filter(|it| it.scope != IndexScope::Local);
             if global_indexes.count() >= limits::MAX_GLOBAL_INDEXES {
                 let message = format!(
@@ -364,7 +370,8 @@ impl Gateway {
         };
         let mut binder = Binder::new(&self.catalog, self.settings.dialect);
         let plan = binder.bind(query)?.plan;
-        let read = self.plan_read(plan, &binder.columns, false)?;
+        let is_explain = false;
+        let read = self.plan_read(plan, &binder.columns, is_explain)?;
         Ok(JobState::Read(
             read.into(),
             Continuation::CreateIndex { table: Rc::new(new_table), index_name: name },
@@ -372,6 +379,9 @@ impl Gateway {
     }
 
     /// Installs and backfills a new index, unless `rows` reveal a unique violation.
+    ///
+    /// For a global or partial index, `rows` is the whole table. For any other, it holds the
+    /// duplicate keys found.
     pub(super) fn finish_create_index(
         &mut self,
         table: Rc<Table>,
@@ -382,6 +392,7 @@ impl Gateway {
         let mut rounds = vec![self.broadcast(&ShardRequest::DefineTable(Rc::clone(&table)))];
         if let Some(index) = index.filter(|it| it.backing_table.is_some() || it.partial.is_some()) {
             if let Some(partial) = &index.partial {
+                // Fail now if evaluating the predicate raises an error on an existing row.
                 for row in rows {
                     partial.matches_row(row)?;
                 }
@@ -395,6 +406,7 @@ impl Gateway {
         Ok(send_rounds(rounds, "CREATE INDEX"))
     }
 
+    /// Only checks that the relation exists; no index is rebuilt.
     pub(super) fn reindex(&self, name: Option<&Ident>) -> SqlResult<JobState> {
         if let Some(name) = name
             && !self.catalog.tables.contains_key(&name.text)
@@ -414,6 +426,7 @@ impl Gateway {
                 if let Some(table) = self.catalog.tables.remove(name) {
                     self.row_counts.remove(name);
                     self.statistics.remove(name);
+                    // Sequences are keyed by "{table}" or "{table}\0{column}".
                     self.sequences.retain(|it, _| it.split('\0').next() != Some(name));
                     let mut rounds = vec![self.broadcast(&ShardRequest::DropTable(name.clone()))];
                     rounds.extend(table.indexes.iter().filter_map(|it| self.drop_global_index(it)));

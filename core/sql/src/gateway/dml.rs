@@ -149,31 +149,32 @@ impl Gateway {
         )))
     }
 
-    pub(super) fn plan_insert(&mut self, plan_insert: &Insert) -> SqlResult<JobState> {
-        let table = self.resolve_table(&plan_insert.table)?;
-        let on_conflict = plan_insert.on_conflict.as_ref();
-        let alias = plan_insert.alias.as_ref();
+    pub(super) fn plan_insert(&mut self, insert: &Insert) -> SqlResult<JobState> {
+        let table = self.resolve_table(&insert.table)?;
+        let on_conflict = insert.on_conflict.as_ref();
+        let alias = insert.alias.as_ref();
         let mut binder = Binder::new(&self.catalog, self.settings.dialect);
         let (plan, scope) = binder.bind_dml_target(&table, alias, &[])?;
         let options = WriteOptions {
-            conflict: plan_insert.conflict,
+            conflict: insert.conflict,
             on_conflict: on_conflict
                 .map(|it| self.bind_on_conflict(&table, alias, it))
                 .transpose()?,
-            returning: binder.bind_returning(&scope, &plan.columns, &plan_insert.returning)?,
+            returning: binder.bind_returning(&scope, &plan.columns, &insert.returning)?,
             full_rows: false,
         };
-        let positions = if plan_insert.columns.is_empty() {
+        let positions = if insert.columns.is_empty() {
             (0..table.columns.len()).collect()
         } else {
-            plan_insert
+            insert
                 .columns
                 .iter()
                 .map(|name| column_position(&table, name))
                 .collect::<SqlResult<Vec<usize>>>()?
         };
-        let Some(rows) = &plan_insert.rows else {
-            let inserted = match &plan_insert.csv {
+        let Some(rows) = &insert.rows else {
+            // Without a source query, this is COPY or INSERT ... DEFAULT VALUES.
+            let inserted = match &insert.csv {
                 Some(csv) => self.parse_copy_rows(&table, &positions, csv)?,
                 None => vec![self.build_row(&table, &[], &[])?],
             };
@@ -188,15 +189,16 @@ impl Gateway {
         let (value_count, column_count) = (bound.names.len(), positions.len());
         if value_count > column_count
             || value_count < column_count
-                && (!plan_insert.columns.is_empty() || self.settings.dialect.is_sqlite())
+                && (!insert.columns.is_empty() || self.settings.dialect.is_sqlite())
         {
             let message = format!(
                 "INSERT into \"{}\" has {value_count} expressions for {column_count} target columns",
                 table.name
             );
-            return Err(SqlError::at(SqlState::SyntaxError, plan_insert.table.span, message));
+            return Err(SqlError::at(SqlState::SyntaxError, insert.table.span, message));
         }
-        let read = self.plan_read(bound.plan, &binder.columns, false)?;
+        let is_explain = false;
+        let read = self.plan_read(bound.plan, &binder.columns, is_explain)?;
         Ok(JobState::Read(read.into(), Continuation::Insert { table, positions, options }))
     }
 
@@ -343,6 +345,7 @@ impl Gateway {
         }
         let sequence = self.sequences.entry(table.name.clone()).or_insert(1);
         let mut row_id = *sequence;
+        // As in SQLite, an INTEGER PRIMARY KEY column may be an alias for the row ID.
         if let Some(position) = table.rowid_alias {
             match apply_numeric_affinity(&row[position]) {
                 Value::Null => row[position] = Value::Integer(row_id),
@@ -402,6 +405,7 @@ impl Gateway {
                 ));
             }
         }
+        // Evaluate partial index predicates only to raise their errors before anything is written.
         for partial in table.indexes.iter().filter_map(|it| it.partial.as_ref()) {
             partial.matches_row(&row)?;
         }

@@ -10,7 +10,7 @@ use alloc::string::String;
 use alloc::vec;
 use alloc::vec::Vec;
 
-/// The size of one shard's response for one stage.
+/// The size of one shard's response for one stage (a subplan that runs on the shards).
 #[derive(Clone, Copy, Debug)]
 pub(super) struct StageStats {
     pub(super) stage: usize,

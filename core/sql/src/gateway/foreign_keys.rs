@@ -141,7 +141,11 @@ fn distinct_keys<'r>(
     let (mut keys, mut seen) = (Vec::new(), KeyInterner::default());
     for row in rows {
         let key: Vec<Value> = columns.iter().map(|position| row[*position].clone()).collect();
-        if !key.iter().any(Value::is_null) && seen.intern(&key).1 {
+        if key.iter().any(Value::is_null) {
+            continue;
+        }
+        let (_, is_new) = seen.intern(&key);
+        if is_new {
             keys.push(key);
         }
     }
@@ -168,6 +172,7 @@ impl Gateway {
         command: &str,
     ) -> Vec<ForeignKeyAction> {
         let mut actions = Vec::new();
+        // `change.inserted` also holds the new images of updated rows.
         let old_rows = || change.before_update.iter().chain(&change.deleted_rows);
         for foreign_key in &table.foreign_keys {
             let Some(parent) = self.catalog.tables.get(&foreign_key.table) else { continue };
@@ -250,6 +255,7 @@ impl Gateway {
                 }
                 ReferentialAction::Cascade => {
                     for row in removed_rows {
+                        // Pair the old and new image by row ID, which follows the table's columns.
                         let new = change
                             .inserted
                             .iter()

@@ -1,9 +1,9 @@
 //! Global secondary indexes, stored as tables sharded by the first indexed column.
 //!
-//! An entry has its row's ID and layout, with NULL in all but the indexed, included and shard key
-//! columns. Transactions, snapshots and storage therefore treat it like any row. A synchronous
-//! index costs a write one more round. Changes to an ASYNC index wait in the gateway's outbox from
-//! commit until REFRESH INDEX.
+//! An entry has its row's layout, with NULL in all but the indexed, included and shard key columns
+//! and the row ID, which follows the last column. Transactions, snapshots and storage therefore
+//! treat it like any row. A synchronous index adds one round of shard requests to each write.
+//! Changes to an ASYNC index wait in the gateway's outbox from commit until REFRESH INDEX.
 
 use super::Gateway;
 use super::ddl::command_complete;
@@ -58,11 +58,12 @@ pub(super) fn index_delta(table: &Table, index: &Index, change: &RowChanges) -> 
     for row in change.before_update.iter().chain(&change.deleted_rows).chain(&change.replaced) {
         // DELETE ... USING appends the joined columns after the row ID.
         let row_id = as_row_id(&row[table.columns.len()]);
-        delta.entry(row_id).or_default().0 = index_entry(table, index, row);
+        let (old_entry, _) = delta.entry(row_id).or_default();
+        *old_entry = index_entry(table, index, row);
     }
     for row in &change.inserted {
-        delta.entry(row.last().map_or(0, as_row_id)).or_default().1 =
-            index_entry(table, index, row);
+        let (_, new_entry) = delta.entry(row.last().map_or(0, as_row_id)).or_default();
+        *new_entry = index_entry(table, index, row);
     }
     delta
 }
@@ -79,7 +80,8 @@ pub(super) fn write_round(table: &Table, per_shard: Vec<ShardWrite>) -> RequestR
         .collect()
 }
 
-/// Sends the rounds in sequence, then completes with `tag`. A shard accepts one write per round.
+/// Sends the rounds in sequence, then completes with `tag`. A shard accepts only one write
+/// per round.
 pub(super) fn send_rounds(rounds: Vec<RequestRound>, tag: &str) -> JobState {
     let rounds = rounds.into_iter().rev().filter(|it| !it.is_empty());
     rounds.fold(command_complete(tag), |next_state, round| JobState::Send {
@@ -142,8 +144,8 @@ impl Gateway {
         Some(self.broadcast(&ShardRequest::DropTable(name.clone())))
     }
 
-    /// Extends a recheck to the rows' global index entries, since the latest version of a row may
-    /// be on another shard.
+    /// Under READ COMMITTED, a statement rechecks the latest versions of concurrently changed rows.
+    /// Adds those rows' global index entries, since a latest version may be on another shard.
     pub(super) fn include_index_entries(&self, recheck_rows: RecheckRows) -> RecheckRows {
         let rows = recheck_rows?;
         let mut extended = rows.to_vec();
@@ -163,7 +165,7 @@ impl Gateway {
         for (index, delta) in deltas {
             let outbox = self.outbox.entry(index).or_default();
             for (row_id, (old, new)) in delta.iter() {
-                let old = outbox.get(row_id).map_or(old, |it| &it.0).clone();
+                let old = outbox.get(row_id).map_or(old, |(oldest, _)| oldest).clone();
                 outbox.insert(*row_id, (old, new.clone()));
             }
         }

@@ -1,5 +1,8 @@
 //! Statement execution as a state machine without I/O: each step consumes shard responses and
 //! yields the next round of requests.
+//!
+//! Jobs run on the `Gateway`, the node that plans statements and coordinates transactions. A
+//! statement *scatters* if it reads from all shards; `check_scatter` enforces `SET scatter = off`.
 
 use super::ddl::command_complete;
 use super::dml::Continuation;
@@ -21,6 +24,7 @@ use alloc::vec::Vec;
 #[derive(Clone, Debug)]
 pub struct StatementJob {
     state: JobState,
+    /// Counters of the network traffic that the statement has caused.
     traffic: Traffic,
     session: u32,
     txn: Option<StatementTxn>,
@@ -54,6 +58,7 @@ pub enum JobStep {
 
 #[derive(Clone, Debug)]
 pub(super) enum JobState {
+    /// A running query, and the consumer of its rows.
     Read(Box<QueryExecution>, Continuation),
     LockRows(Box<RowLocker>),
     Write(Box<WriteExecution>),
@@ -61,7 +66,8 @@ pub(super) enum JobState {
     AwaitIdle(Box<Statement>),
     /// All participants have prepared; the commit decision is next.
     Decide(Reply),
-    /// All participants have prepared for PREPARE TRANSACTION with this identifier.
+    /// All participants have prepared for PREPARE TRANSACTION with this identifier. Detaching the
+    /// transaction from its session is next.
     Detach(String),
     /// All participants have acknowledged ROLLBACK PREPARED.
     RolledBack,
@@ -109,6 +115,8 @@ impl StatementJob {
             return Ok(job(state, txn));
         }
         let open_txn_id = gateway.transactions.sessions.get(&session).copied();
+        // With no open transaction and no foreign keys to enforce, the statement needs no
+        // transaction of its own.
         if open_txn_id.is_none()
             && gateway.transactions.is_idle()
             && !gateway.involves_foreign_keys(statement)
@@ -329,6 +337,7 @@ impl StatementJob {
                     if let (Some(action), Some(txn)) = (self.foreign_key_actions.pop(), self.txn) {
                         (self.pending_reply, self.expected_rows) =
                             (Some(reply), action.expected_rows);
+                        // A check that requires rows is looking for the referenced parent rows.
                         let checks_parent =
                             self.expected_rows.as_ref().is_some_and(|(count, _)| *count > 0);
                         gateway.transactions.use_foreign_key_snapshot(txn.txn_id, checks_parent);
@@ -360,6 +369,7 @@ fn with_row_locks(state: JobState) -> JobState {
     let JobState::Read(read, next) = state else { return state };
     let next = match RowLocker::for_continuation(next, &read) {
         Ok(locker) => Continuation::LockRows(Box::new(locker)),
+        // The continuation needs no row locks and is handed back unchanged.
         Err(next) => next,
     };
     JobState::Read(read, next)

@@ -20,6 +20,8 @@ use alloc::vec::Vec;
 
 /// Row IDs by index position and key.
 type ExistingRows = BTreeMap<(usize, Vec<Value>), Vec<i64>>;
+/// Tells `try_acquire` that the lock is for a write, as opposed to a locking read.
+const MODIFIES_ROW: bool = true;
 
 /// Identifies the key of one new row in one unique index.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -44,6 +46,8 @@ impl WriteExecution {
             return;
         };
         let locks = &mut gateway.transactions.locks;
+        // Locks are numbered from 1 as they are acquired. Remembering this write's first number
+        // lets it release its own locks and keep the transaction's earlier ones.
         if self.first_lock_sequence == 0 {
             self.first_lock_sequence = locks.next_sequence();
         }
@@ -58,7 +62,7 @@ impl WriteExecution {
                     continue;
                 }
                 let target = LockTarget::Key { table: Rc::clone(&table_name), index_position, key };
-                if let Err(blockers) = locks.try_acquire(txn_id, target, LockStrength::Update, true)
+                if let Err(blockers) = locks.try_acquire(txn_id, target, LockStrength::Update, MODIFIES_ROW)
                 {
                     self.contended_keys
                         .push((KeyPosition { row: row_index, index: index_position }, blockers));
@@ -67,7 +71,7 @@ impl WriteExecution {
         }
     }
 
-    /// Releases the key locks of rows skipped by DO NOTHING.
+    /// Releases the key locks of rows skipped by DO NOTHING, by relocking only the remaining rows.
     pub(super) fn release_skipped_keys(&mut self, gateway: &mut Gateway) {
         if let (Some(txn_id), ConflictResolution::Ignore) =
             (gateway.current_txn, self.options.conflict)
@@ -115,7 +119,7 @@ impl WriteExecution {
                         txn_id,
                         LockTarget::Key { table: Rc::clone(&table_name), index_position, key },
                         LockStrength::Update,
-                        true,
+                        MODIFIES_ROW,
                     );
                 }
             }
@@ -226,14 +230,15 @@ impl WriteExecution {
         let locks = &mut gateway.transactions.locks;
         if modifies_row
             && let Err(blockers) =
-                locks.try_acquire(txn_id, target, LockStrength::NoKeyUpdate, true)
+                locks.try_acquire(txn_id, target, LockStrength::NoKeyUpdate, MODIFIES_ROW)
         {
             return Ok(blockers);
         }
         if tolerates_conflict
             && gateway.transactions.changed_since_snapshot(txn_id, &table_name, row_id).is_some()
         {
-            gateway.transactions.check_concurrent_update(txn_id, false)?;
+            let is_deleted = false;
+            gateway.transactions.check_concurrent_update(txn_id, is_deleted)?;
         }
         Ok(Vec::new())
     }

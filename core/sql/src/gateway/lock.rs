@@ -155,7 +155,7 @@ impl LockTable {
             }
         }
         self.waits_for.insert(txn_id, blockers);
-        if let Some((_, target, strength)) = self.last_denied.take().filter(|it| it.0 == txn_id) {
+        if let Some((_, target, strength)) = self.last_denied.take().filter(|(denied_txn, ..)| *denied_txn == txn_id) {
             self.queued.insert(txn_id, (target, strength));
         }
         true
@@ -185,6 +185,11 @@ mod tests {
     const T2: TxnId = TxnId(2);
     const T3: TxnId = TxnId(3);
     const T4: TxnId = TxnId(4);
+    /// Values of `modifies_row`.
+    const LOCK_ONLY: bool = false;
+    const MODIFY: bool = true;
+    /// The `first_sequence` that releases every lock.
+    const ALL_LOCKS: u64 = 0;
 
     #[test]
     fn conflict_matrix_matches_postgresql() {
@@ -199,9 +204,9 @@ mod tests {
             for (second, compatible) in strengths.into_iter().zip(compatible) {
                 let mut locks = LockTable::default();
                 let row = || LockTarget::Row { table: "t".into(), row_id: 1 };
-                assert_eq!(locks.try_acquire(T1, row(), first, false), Ok(()));
+                assert_eq!(locks.try_acquire(T1, row(), first, LOCK_ONLY), Ok(()));
                 assert_eq!(
-                    locks.try_acquire(T2, row(), second, false).is_ok(),
+                    locks.try_acquire(T2, row(), second, LOCK_ONLY).is_ok(),
                     compatible,
                     "{first:?} {second:?}"
                 );
@@ -214,26 +219,26 @@ mod tests {
         let (mut locks, row) =
             (LockTable::default(), || LockTarget::Row { table: "t".into(), row_id: 1 });
         for strength in [Share, Update, KeyShare] {
-            assert_eq!(locks.try_acquire(T1, row(), strength, true), Ok(()));
+            assert_eq!(locks.try_acquire(T1, row(), strength, MODIFY), Ok(()));
         }
-        assert_eq!(locks.try_acquire(T2, row(), KeyShare, false), Err(vec![T1]));
-        locks.release(T1, 0);
-        assert_eq!(locks.try_acquire(T2, row(), Update, false), Ok(()));
+        assert_eq!(locks.try_acquire(T2, row(), KeyShare, LOCK_ONLY), Err(vec![T1]));
+        locks.release(T1, ALL_LOCKS);
+        assert_eq!(locks.try_acquire(T2, row(), Update, LOCK_ONLY), Ok(()));
     }
 
     #[test]
     fn released_lock_is_reserved_for_waiter() {
         let (mut locks, row) =
             (LockTable::default(), || LockTarget::Row { table: "t".into(), row_id: 1 });
-        assert_eq!(locks.try_acquire(T1, row(), Share, false), Ok(()));
-        assert_eq!(locks.try_acquire(T2, row(), Update, true), Err(vec![T1]));
+        assert_eq!(locks.try_acquire(T1, row(), Share, LOCK_ONLY), Ok(()));
+        assert_eq!(locks.try_acquire(T2, row(), Update, MODIFY), Err(vec![T1]));
         assert!(locks.wait(T2, vec![T1]));
         // Transaction 2 is still blocked, so the lock is not yet reserved.
-        assert_eq!(locks.try_acquire(T3, row(), Share, false), Ok(()));
-        locks.release(T3, 0);
-        locks.release(T1, 0);
-        assert_eq!(locks.try_acquire(T4, row(), Share, false), Err(vec![T2]));
-        assert_eq!(locks.try_acquire(T2, row(), Update, true), Ok(()));
+        assert_eq!(locks.try_acquire(T3, row(), Share, LOCK_ONLY), Ok(()));
+        locks.release(T3, ALL_LOCKS);
+        locks.release(T1, ALL_LOCKS);
+        assert_eq!(locks.try_acquire(T4, row(), Share, LOCK_ONLY), Err(vec![T2]));
+        assert_eq!(locks.try_acquire(T2, row(), Update, MODIFY), Ok(()));
     }
 
     #[test]
@@ -242,7 +247,7 @@ mod tests {
         assert!(locks.wait(T1, vec![T2]));
         assert!(locks.wait(T2, vec![T3, T4]));
         assert!(!locks.wait(T4, vec![T1]));
-        locks.release(T2, 0);
+        locks.release(T2, ALL_LOCKS);
         assert!(locks.wait(T4, vec![T1]));
     }
 }

@@ -56,8 +56,8 @@ pub struct Gateway {
     /// Row counts by table and shard.
     row_counts: BTreeMap<String, Vec<u64>>,
     statistics: BTreeMap<String, Statistics>,
-    /// The next row ID of each table, and the last value of each generated column (keyed by table,
-    /// NUL, column).
+    /// The next row ID of each table, and the last value of each generated column. The key of a
+    /// column is `"{table}\0{column}"`.
     sequences: BTreeMap<String, i64>,
     plan_cache: Vec<plan_cache::CachedPlan>,
     pub transactions: TransactionManager,
@@ -66,7 +66,7 @@ pub struct Gateway {
     /// The session of the executing statement.
     session: u32,
     options: BTreeMap<u32, options::SessionOptions>,
-    /// Committed changes that ASYNC indexes do not have yet.
+    /// Committed changes that ASYNC indexes do not have yet, by index.
     outbox: BTreeMap<String, global_index::IndexDelta>,
 }
 

@@ -1,4 +1,7 @@
 //! `INSERT ... ON CONFLICT DO NOTHING` and `DO UPDATE`.
+//!
+//! As in PostgreSQL, an *arbiter* is a unique index on which conflicts are detected. A stored row
+//! carries its row ID as an extra last value.
 
 use super::dml::{as_row_id, column_position};
 use super::read::QueryExecution;
@@ -82,7 +85,8 @@ impl Gateway {
         projection: &RowProjection,
         rows: &[Row],
     ) -> SqlResult<QueryExecution> {
-        self.plan_read(projection.plan(rows), &projection.column_info, false)
+        let is_explain = false;
+        self.plan_read(projection.plan(rows), &projection.column_info, is_explain)
     }
 }
 
@@ -149,6 +153,7 @@ impl WriteExecution {
         let table = Rc::clone(&self.table);
         let mut existing_keys: Vec<KeyInterner> =
             table.indexes.iter().map(|_| KeyInterner::default()).collect();
+        // For each index, the (shard, row) of every key in `existing_keys`, by key ID.
         let mut existing_rows: Vec<Vec<(usize, Row)>> = vec![Vec::new(); table.indexes.len()];
         for (Probe { shard, index }, response) in probes.iter().zip(responses) {
             let rows = match response {
@@ -162,7 +167,8 @@ impl WriteExecution {
                 }
             };
             for row in rows {
-                if existing_keys[*index].intern(&table.indexes[*index].key(&row)).1 {
+                let (_, is_new) = existing_keys[*index].intern(&table.indexes[*index].key(&row));
+                if is_new {
                     existing_rows[*index].push((*shard, row));
                 }
             }
@@ -190,6 +196,7 @@ impl WriteExecution {
             return Ok(None);
         };
         let width = table.columns.len();
+        // DO UPDATE is evaluated over the existing row followed by the `excluded` row.
         let pair = |RowConflict { new_position, existing, .. }: &RowConflict| -> Row {
             existing.iter().chain(&self.changes.inserted[*new_position][..width]).cloned().collect()
         };

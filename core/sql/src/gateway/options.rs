@@ -37,6 +37,7 @@ impl Gateway {
         let is_on = |default| {
             value.map_or(Ok(default), |it| parse_choice(it, &[("on", true), ("off", false)]))
         };
+        // Rejects unknown option names; the parsed value is unused.
         parse_choice(
             name,
             &["scatter", "join_strategy", "semi_join", "eager_aggregate"].map(|it| (it, true)),
@@ -45,6 +46,7 @@ impl Gateway {
             "scatter" => options.rejects_scatter = !is_on(true)?,
             "semi_join" => options.rewrites.semi_join = is_on(false)?,
             "eager_aggregate" => options.rewrites.eager_aggregate = is_on(false)?,
+            // `join_strategy`
             _ => {
                 options.forced_join =
                     value.map_or(Ok(None), |it| parse_choice(it, &JoinStrategy::ALL))?;

@@ -67,7 +67,9 @@ impl<'q> PointLookup<'q> {
         is_lookup.then_some(Self { select, table, column, parameter })
     }
 
-    /// Encodes everything but the parameter. Each name follows a NUL and a tag for its role.
+    /// Encodes everything but the parameter. Each name follows a NUL and a tag for its role: table
+    /// (`t`), table alias (`a`), renamed table column (`r`), filter column (`=`), qualifier of a
+    /// star (`*`) or of a column (`.`), selected column (`c`) and output name (`n`).
     fn cache_key(&self) -> String {
         let mut cache_key = String::new();
         let mut append = |tag: char, name: Option<&Ident>| {
@@ -180,6 +182,8 @@ impl CachedPlan {
 }
 
 impl Gateway {
+    /// Starts `query` from a cached plan, if there is one. `keep_plans` asks for every query's
+    /// EXPLAIN tree, so it bypasses the cache.
     pub(super) fn cached_plan(&mut self, query: &Query) -> Option<JobState> {
         if self.settings.keep_plans
             || self.is_serializable()

@@ -25,6 +25,7 @@ pub struct PreparedQuery {
 struct FastPath {
     /// Compared by pointer to detect schema changes.
     table: Rc<Table>,
+    /// Position among the table's indexes.
     index: usize,
     /// Whether the parameter is the shard key.
     is_shard_key: bool,
@@ -32,7 +33,7 @@ struct FastPath {
 }
 
 impl Cluster {
-    /// Prepares a query for session 0.
+    /// Prepares a query for the default session (number 0).
     pub fn prepare(&mut self, text: &str) -> SqlResult<PreparedQuery> {
         let mut statements = parse(&text.replace("$1", "0"), self.gateway.settings.dialect)?;
         let (Some((Statement::Query(query), _)), true) = (statements.pop(), statements.is_empty())
@@ -49,6 +50,7 @@ impl Cluster {
             .and_then(|lookup| {
                 let table = self.gateway.catalog.tables.get(&lookup.table.text)?;
                 let column = table.column_position(&lookup.column.text)?;
+                // An index with a backing table is global: its entries may be on another shard.
                 let index = table.indexes.iter().position(|index| {
                     index.columns.first() == Some(&column)
                         && index.backing_table.is_none()
@@ -68,8 +70,9 @@ impl Cluster {
                     }
                 }
                 let is_shard_key = table.sharding.columns == [column];
-                let is_eligible = table.columns[column].data_type.is_integer()
-                    && lookup.select.from[0].first.columns.is_empty();
+                let has_column_aliases = !lookup.select.from[0].first.columns.is_empty();
+                let is_eligible =
+                    table.columns[column].data_type.is_integer() && !has_column_aliases;
                 is_eligible.then(|| FastPath {
                     table: Rc::clone(table),
                     index,
@@ -95,6 +98,7 @@ impl Cluster {
             return Ok(replies.into_iter().flat_map(|it| it.rows).collect());
         };
         let stores = match &table.sharding.rule {
+            // Every shard has a full copy of a reference table.
             ShardingRule::Reference => &self.shards[..1],
             rule if *is_shard_key => core::slice::from_ref(
                 &self.shards[rule.shard(core::slice::from_ref(&value), self.shards.len())],

@@ -1,5 +1,5 @@
 //! Executes a distributed plan stage by stage. Consecutive independent shard stages share one
-//! round.
+//! round trip from the gateway, the node that coordinates the query and runs its local stages.
 
 use super::Settings;
 use super::explain::StageStats;
@@ -16,6 +16,9 @@ use alloc::vec;
 use alloc::vec::Vec;
 use core::ops::Range;
 use smallvec::SmallVec;
+
+/// Tells `StageOutput::new` not to hash the rows, which only `IN` subqueries need.
+const NO_HASH_SET: bool = false;
 
 #[derive(Clone, Debug)]
 pub(super) struct QueryExecution {
@@ -36,6 +39,7 @@ pub(super) struct QueryExecution {
 }
 
 pub(super) enum QueryStep {
+    /// Requests to send, each with the index of its destination shard.
     Send(Vec<(usize, ShardRequest)>),
     Rows(Vec<Row>),
 }
@@ -154,13 +158,13 @@ impl QueryExecution {
         if new_rows.is_empty() || limit_reached(recursion) {
             let rows = core::mem::take(&mut recursion.rows);
             self.recursions.pop();
-            self.results[stage_index] = Some(Rc::new(StageOutput::new(rows, false)));
+            self.results[stage_index] = Some(Rc::new(StageOutput::new(rows, NO_HASH_SET)));
             return Ok(stage_index + 1);
         }
         for stage in (work_table + 1..stage_index).filter(|it| !loop_invariant.contains(it)) {
             self.results[stage] = None;
         }
-        self.results[work_table] = Some(Rc::new(StageOutput::new(new_rows, false)));
+        self.results[work_table] = Some(Rc::new(StageOutput::new(new_rows, NO_HASH_SET)));
         Ok(work_table + 1)
     }
 
@@ -180,7 +184,7 @@ impl QueryExecution {
         for stage_index in self.pending_stages.clone() {
             let stage = &self.distributed_plan.stages[stage_index];
             let (mut rows, mut blocks) = (Vec::new(), Vec::new());
-            for _ in outstanding.iter().filter(|it| it.0 == stage_index) {
+            for _ in outstanding.iter().filter(|(requested_stage, _)| *requested_stage == stage_index) {
                 match responses.next() {
                     Some(ShardResponse::Rows(mut shard_rows)) if rows.is_empty() => {
                         core::mem::swap(&mut rows, &mut shard_rows);
@@ -241,7 +245,7 @@ impl QueryExecution {
     /// Splits an earlier stage's output by destination shard. A single partition is broadcast.
     fn partitions(&self, exchange: &Exchange) -> Vec<Rc<StageOutput>> {
         let Some(results) = &self.results[exchange.stage] else {
-            return vec![Rc::new(StageOutput::new(Vec::new(), false))];
+            return vec![Rc::new(StageOutput::new(Vec::new(), NO_HASH_SET))];
         };
         let Some((sharding, shards)) = &exchange.repartition else {
             return vec![Rc::clone(results)];
@@ -250,7 +254,7 @@ impl QueryExecution {
         for row in results.rows() {
             partitions[sharding.shard(row, *shards)].push(Rc::clone(row));
         }
-        partitions.into_iter().map(|rows| Rc::new(StageOutput::new(rows, false))).collect()
+        partitions.into_iter().map(|rows| Rc::new(StageOutput::new(rows, NO_HASH_SET))).collect()
     }
 
     fn run_locally(&self, fragment: &PhysicalPlan) -> SqlResult<Vec<Row>> {

@@ -56,7 +56,10 @@ impl RecursionState {
                 .hint("add a termination condition, or use UNION instead of UNION ALL"));
         }
         if !union_all {
-            rows.retain(|row| self.seen.intern(row).1);
+            rows.retain(|row| {
+                let (_, is_new) = self.seen.intern(row);
+                is_new
+            });
         }
         self.rows.extend(rows.iter().cloned());
         Ok(())

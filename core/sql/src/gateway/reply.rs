@@ -31,6 +31,7 @@ pub struct Traffic {
 }
 
 impl Traffic {
+    /// Counts one round of requests, each paired with its shard index.
     pub fn record_requests(&mut self, requests: &[(usize, ShardRequest)]) {
         self.rounds += 1;
         self.messages += requests.len() as u64;

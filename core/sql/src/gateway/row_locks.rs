@@ -40,6 +40,7 @@ enum LockPurpose {
 /// Resumable state of locking the rows that a statement has read.
 #[derive(Clone, Debug)]
 pub(super) struct RowLocker {
+    /// The rest of the statement, which receives the rows once they are locked.
     pub(super) continuation: Continuation,
     recheck_query: Box<QueryExecution>,
     targets: Vec<RowLockTarget>,
@@ -52,7 +53,8 @@ pub(super) struct RowLocker {
     rows: Vec<Row>,
     /// Index of the next row to lock.
     next: usize,
-    /// Output for each row processed so far; empty while its recheck is pending or if that failed.
+    /// Output rows for each input row processed so far. An entry is empty while its recheck is
+    /// pending, or if the row's latest version no longer matches the query.
     locked: Vec<Vec<Row>>,
     /// Concurrently updated rows: the slot in `locked` and the row ID for each target.
     pending_rechecks: Vec<(usize, Vec<i64>)>,
@@ -65,8 +67,8 @@ pub(super) enum LockProgress {
     Done(Vec<Row>),
 }
 
-/// Whether an UPDATE changes a column of a unique index. In `row`, the new values follow the row
-/// ID.
+/// Whether an UPDATE changes a column of a unique index. `row` holds the old values, the row ID and
+/// then a new value for each column in `positions`.
 pub(super) fn changes_unique_key(table: &Table, positions: &[usize], row: &[Value]) -> bool {
     let new = row.get(table.columns.len() + 1..).unwrap_or_default();
     let mut changed = positions.iter().zip(new).filter(|(position, new)| row[**position] != **new);
@@ -96,6 +98,7 @@ impl RowLocker {
                 (vec![target], LockWaitPolicy::Wait, purpose, None, true)
             }
             Continuation::Delete(table, options) => {
+                // The row ID follows the columns that were read: all of them, or the shard key.
                 let position = if options.full_rows {
                     table.columns.len()
                 } else {

@@ -1,4 +1,7 @@
 //! Binds SHARD BY clauses to sharding rules.
+//!
+//! A `Reference` table is copied to every shard, so its key column is a placeholder. A vendor hash,
+//! selected with `USING`, reproduces the hash function of another database.
 
 use super::ddl::parse_choice;
 use super::dml::column_position;

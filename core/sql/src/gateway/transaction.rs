@@ -3,6 +3,9 @@
 //!
 //! A commit becomes visible only after all participants acknowledge it, so no snapshot sees part of
 //! a transaction.
+//!
+//! The gateway is the node that coordinates statements across shards. SSI is serializable snapshot
+//! isolation; an out-conflict is an outgoing read-write dependency.
 
 use super::global_index::AsyncIndexDeltas;
 use super::lock::LockTable;
@@ -93,8 +96,8 @@ pub struct TransactionManager {
     pub(super) sessions: BTreeMap<u32, TxnId>,
     pub(super) locks: LockTable,
     pub(super) ssi: SsiTracker,
-    /// Rows written since the oldest snapshot, with the commit sequence number and whether they
-    /// were deleted.
+    /// Rows written since the oldest snapshot: (table, row ID) to (commit sequence number, whether
+    /// the row was deleted).
     recent_writes: BTreeMap<(Rc<str>, i64), (CommitSeq, bool)>,
 }
 
@@ -130,7 +133,7 @@ impl Transaction {
         }));
     }
 
-    /// Saves the last write's row count and ASYNC index changes until commit.
+    /// Saves the last write's changes to row counts and asynchronous global indexes until commit.
     pub(super) fn defer_effects(
         &mut self,
         table: String,
@@ -223,9 +226,10 @@ impl TransactionManager {
         !txn.awaited_writers.is_empty()
     }
 
-    /// Switches to the latest snapshot until the next statement, since foreign keys also cover
-    /// invisible child rows. Above READ COMMITTED, a parent row must be visible in the
-    /// transaction's own snapshot.
+    /// Selects the snapshot for a foreign key check or action, until the next statement. This is
+    /// the latest snapshot, since foreign keys also cover child rows that the transaction cannot
+    /// see. The exception is a check that a parent row exists (`checks_parent`) above READ
+    /// COMMITTED, which uses the transaction's own snapshot.
     pub(super) fn use_foreign_key_snapshot(&mut self, txn_id: TxnId, checks_parent: bool) {
         let current_snapshot = self.current_snapshot();
         if let Some(txn) = self.open.get_mut(&txn_id) {
@@ -258,7 +262,8 @@ impl TransactionManager {
         GcWatermark { min_active_txn, commit_horizon: horizons.min().unwrap_or_default() }
     }
 
-    /// Wraps reads and writes in a `TxnContext`, and assigns a write ID if the round writes.
+    /// Wraps the reads and writes among the (shard, request) pairs in a `TxnContext`. All writes
+    /// share one new write ID. `recheck_rows` are to be reread at their latest committed version.
     pub(super) fn attach_context(
         &mut self,
         txn_id: TxnId,
@@ -278,7 +283,7 @@ impl TransactionManager {
                 written_shards.push(shard);
             }
             let context = TxnContext {
-                txn_id: txn_id,
+                txn_id,
                 snapshot: snapshot.clone(),
                 write_ids: txn.write_ids.get(shard).cloned().unwrap_or_default(),
                 next_write_id,
@@ -378,12 +383,13 @@ impl TransactionManager {
     pub(super) fn abort(&mut self, txn_id: TxnId) {
         self.open.remove(&txn_id);
         self.sessions.retain(|_, txn| *txn != txn_id);
-        self.locks.release(txn_id, 0);
+        self.locks.release(txn_id, /* first_sequence */ 0);
         self.ssi.abort(txn_id);
     }
 
     pub(super) fn commit_read_only(&mut self, txn_id: TxnId) {
         self.ssi.commit(txn_id, self.last_commit);
+        // After a commit, `abort` only removes the transaction and releases its locks.
         self.abort(txn_id);
     }
 
@@ -426,6 +432,7 @@ impl TransactionManager {
             }
         }
         let txn = self.open.remove(&txn_id).unwrap_or_default();
+        // After a commit, `abort` only releases the session and the locks.
         self.abort(txn_id);
         let horizon = self.gc_watermark().commit_horizon;
         self.recent_writes.retain(|_, (commit, _)| *commit > horizon);
@@ -445,8 +452,8 @@ impl TransactionManager {
         others.map(|(session, _)| *session).collect()
     }
 
-    /// Aborts all transactions except named prepared and decided ones. Later IDs exceed
-    /// `min_txn_id`.
+    /// Aborts all transactions except those that ran PREPARE TRANSACTION or whose commit is
+    /// decided. Later IDs exceed `min_txn_id`.
     pub fn recover_from_crash(&mut self, min_txn_id: TxnId) {
         let decided = |txn_id: &TxnId| self.committing.iter().any(|it| it.txn_id == *txn_id);
         let aborted =

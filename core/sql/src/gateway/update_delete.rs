@@ -51,6 +51,7 @@ impl Gateway {
         if let Some(filter) = &update.filter {
             plan = with_filter(plan, binder.bind_predicate(filter, &scope)?);
         }
+        // The input has the table's columns, then the row ID, then the columns joined by FROM.
         let row_id_position = table.columns.len();
         plan = dedup_target_rows(plan, input_columns[row_id_position], update.from.is_empty());
         let mut columns = input_columns[..=row_id_position].to_vec();
@@ -98,6 +99,8 @@ impl Gateway {
             binder.bind_dml_target(&table, delete.alias.as_ref(), &delete.from)?;
         let input_columns = plan.columns.clone();
         let returning = binder.bind_returning(&scope, &input_columns, &delete.returning)?;
+        // Only the shard key and row ID are read, unless RETURNING, SSI, foreign keys or global
+        // indexes need the whole deleted row.
         let tracks_old_rows =
             self.is_serializable() || self.catalog.has_foreign_key_links(&table.name);
         let full_rows = returning.is_some() || tracks_old_rows || table.has_index_tables();

@@ -51,6 +51,7 @@ pub(super) struct WriteOptions {
 }
 
 pub(super) enum WriteStep {
+    /// Send each request to the shard that it is paired with.
     Send(Vec<(usize, ShardRequest)>),
     /// Run this query and pass its result to `accept_rows`.
     Read(Box<QueryExecution>),
@@ -64,13 +65,14 @@ pub(super) struct WriteExecution {
     pub(super) table: Rc<Table>,
     pub(super) changes: RowChanges,
     pub(super) options: WriteOptions,
+    /// `INSERT`, `UPDATE` or `DELETE`.
     command: &'static str,
     pub(super) affected_rows: usize,
     pub(super) phase: WritePhase,
     /// The result of RETURNING.
     returned: Vec<Row>,
     pub(super) foreign_key_actions: Vec<ForeignKeyAction>,
-    /// Zero until the write starts locking keys.
+    /// The lock sequence number at which this write began locking keys; zero until then.
     pub(super) first_lock_sequence: u64,
     /// Keys locked by other transactions, each with those transactions.
     pub(super) contended_keys: Vec<(KeyPosition, Vec<TxnId>)>,
@@ -96,8 +98,11 @@ pub(super) enum WritePhase {
     ProbeUnique(Vec<Probe>),
     /// Awaiting the shards' acknowledgements of the writes.
     Apply {
+        /// The change in the table's row count on each shard.
         row_count_deltas: Vec<i64>,
+        /// Unsent writes to synchronous global indexes, one round of requests per index.
         index_rounds: Vec<RequestRound>,
+        /// Changes to asynchronous global indexes, which are queued at commit.
         async_index_deltas: AsyncIndexDeltas,
     },
 }
@@ -265,6 +270,7 @@ impl WriteExecution {
         }
     }
 
+    /// Whether the table is a reference table, which has a full copy on every shard.
     fn is_reference(&self) -> bool {
         self.table.sharding.rule == ShardingRule::Reference
     }
@@ -283,7 +289,7 @@ impl WriteExecution {
                     .sharding
                     .columns
                     .iter()
-                    .all(|index_position| index.columns.contains(index_position))
+                    .all(|column| index.columns.contains(column))
     }
 
     /// Whether the shards' local uniqueness checks suffice and cannot disagree.
@@ -299,7 +305,7 @@ impl WriteExecution {
             return !self.changes.writes_unique_keys;
         }
         let inserted = self.changes.inserted.iter().map(|row| self.shard(gateway, row));
-        let mut shards = inserted.chain(self.changes.deleted.iter().map(|it| it.0));
+        let mut shards = inserted.chain(self.changes.deleted.iter().map(|(shard, _)| *shard));
         let first = shards.next();
         let is_single_shard = self.is_reference() || shards.all(|it| Some(it) == first);
         unique.peek().is_none() || is_single_shard && unique.all(|it| self.is_local(gateway, it))
@@ -338,6 +344,7 @@ impl WriteExecution {
                 keys_by_shard.into_iter().enumerate().filter(|(_, it)| !it.is_empty())
             {
                 probes.push(Probe { shard, index: index_position });
+                // A global index is stored as a table, whose first index covers the indexed key.
                 let (table, index_position) =
                     index_table.map_or((&self.table, index_position), |it| (it, 0));
                 requests.push((
@@ -404,10 +411,8 @@ impl WriteExecution {
                 .filter(|(_, key)| !key.iter().any(Value::is_null))
                 .collect();
             for (index_position, key) in &keys {
-                let earlier = new_keys[*index_position]
-                    .0
-                    .find(key)
-                    .map(|key_id| new_keys[*index_position].1[key_id]);
+                let (seen, positions) = &new_keys[*index_position];
+                let earlier = seen.find(key).map(|key_id| positions[key_id]);
                 let earlier = earlier.filter(|it| inserted[*it].is_some());
                 if existing_keys[*index_position].find(key).is_none() && earlier.is_none() {
                     continue;
@@ -450,6 +455,7 @@ impl WriteExecution {
                 gateway.foreign_key_actions(&self.table, &self.changes, self.command);
         }
         if let Some(txn) = gateway.current_transaction_mut() {
+            // Pair each row ID, which is a row's last value, with whether the row is deleted.
             let deleted = self.changes.deleted.iter().map(|(_, row_id)| (*row_id, true));
             let inserted = self.changes.inserted.iter().filter_map(|row| row.last());
             let inserted = inserted.map(|it| (super::dml::as_row_id(it), false));
@@ -470,7 +476,7 @@ impl WriteExecution {
         }
         rounds.retain(|it| !it.is_empty());
         if self.is_reference() {
-            let deleted: Vec<i64> = change.deleted.iter().map(|it| it.1).collect();
+            let deleted: Vec<i64> = change.deleted.iter().map(|(_, row_id)| *row_id).collect();
             per_shard = vec![ShardWrite { deleted, inserted: change.inserted }; shards];
         } else {
             for (shard, row_id) in change.deleted {

@@ -22,6 +22,8 @@ fn is_infallible(term: &PlanExpr) -> bool {
     is_infallible
 }
 
+/// Appends the common conjuncts to `conditions`. The ORs themselves stay unchanged.
+
 pub(super) fn extract_common_conjuncts(conditions: &mut Vec<PlanExpr>) {
     let mut common = Vec::new();
     for condition in conditions.iter() {

@@ -1,4 +1,7 @@
 //! Predicate pushdown.
+//!
+//! *Retained* predicates cannot be pushed into an operator and stay in a filter above it. The
+//! helpers that return an operator and a list of predicates return the retained ones.
 
 use super::common_conjuncts::extract_common_conjuncts;
 use super::constant_propagation::propagate_constants;
@@ -34,7 +37,8 @@ pub fn push_down_filters(plan: LogicalPlan, mut conditions: Vec<PlanExpr>) -> Lo
         }
         LogicalOp::Aggregate(aggregation) => {
             let Aggregation { input, keys, calls } = *aggregation;
-            // Only predicates on grouping keys commute with aggregation.
+            // Only predicates on grouping keys commute with aggregation. The output columns are
+            // the keys followed by the aggregates.
             let references_only_keys = |condition: &PlanExpr| {
                 let referenced = ColumnSet::from_expr(condition);
                 !keys.is_empty() && !referenced.contains_any(&columns[keys.len()..])
@@ -216,6 +220,7 @@ fn rejects_nulls(condition: &PlanExpr, columns: &ColumnSet) -> bool {
             Expr::Negate(operand) | Expr::Cast(operand, _) | Expr::Coerce(operand, _) => {
                 is_null(operand, columns)
             }
+            // A chain of binary operators, such as `a + b - c`.
             Expr::Chain { first, rest } => {
                 is_null(first, columns) || rest.iter().any(|(_, it)| is_null(it, columns))
             }
@@ -226,6 +231,7 @@ fn rejects_nulls(condition: &PlanExpr, columns: &ColumnSet) -> bool {
         Expr::Compare(_, operands) => {
             is_null(&operands.0, columns) || is_null(&operands.1, columns)
         }
+        // For BETWEEN and LIKE, the first operand is the value being tested.
         Expr::Between { operands, negated: false } => is_null(&operands.0, columns),
         Expr::In { operand, list, .. } => !list.is_empty() && is_null(operand, columns),
         Expr::IsNull { operand, negated: true } => is_null(operand, columns),

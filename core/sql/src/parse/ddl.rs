@@ -14,6 +14,10 @@ use alloc::format;
 use alloc::vec;
 use alloc::vec::Vec;
 
+// Values of the flag that accompanies each column list in `CreateTable::keys`.
+const PRIMARY_KEY: bool = true;
+const UNIQUE_KEY: bool = false;
+
 impl Parser<'_> {
     pub(super) fn parse_create(&mut self) -> SqlResult<Statement> {
         self.expect_keyword("create")?;
@@ -145,10 +149,10 @@ impl Parser<'_> {
         }
         if self.eat_keywords(&["primary", "key"]) {
             let columns = self.parse_ident_list("a column")?;
-            table.keys.push((columns, true));
+            table.keys.push((columns, PRIMARY_KEY));
         } else if self.eat_keyword("unique") {
             let columns = self.parse_ident_list("a column")?;
-            table.keys.push((columns, false));
+            table.keys.push((columns, UNIQUE_KEY));
         } else if self.eat_keyword("check") {
             table.checks.push(self.parse_check()?);
         } else if self.eat_keywords(&["foreign", "key"]) {
@@ -199,6 +203,7 @@ impl Parser<'_> {
 
     fn parse_column_def(&mut self, table: &mut CreateTable) -> SqlResult<()> {
         let name = self.parse_ident("a column")?;
+        // As the primary key, a column of one of these types doubles as the internal row ID.
         let can_alias_rowid = if self.dialect.is_sqlite() {
             self.at_keyword("integer")
         } else {
@@ -225,7 +230,7 @@ impl Parser<'_> {
             if self.eat_keyword("constraint") {
                 self.parse_ident("the constraint")?;
             } else if self.eat_keywords(&["primary", "key"]) {
-                table.keys.push((key_columns(), true));
+                table.keys.push((key_columns(), PRIMARY_KEY));
                 if !self.eat_keyword("desc") {
                     self.eat_keyword("asc");
                 }
@@ -233,7 +238,7 @@ impl Parser<'_> {
                     self.eat_keyword("autoincrement");
                 }
             } else if self.eat_keyword("unique") {
-                table.keys.push((key_columns(), false));
+                table.keys.push((key_columns(), UNIQUE_KEY));
             } else if self.eat_keywords(&["not", "null"]) {
                 column.not_null = true;
             } else if self.eat_keyword("null") {
@@ -246,6 +251,7 @@ impl Parser<'_> {
                 if self.eat_keyword("gen_random_uuid") || self.eat_keyword("uuid_generate_v4") {
                     self.expect_symbol("(")?;
                     self.expect_symbol(")")?;
+                    // Generated UUIDs are treated as identity values, not as a default expression.
                     column.is_identity = true;
                 } else {
                     column.default = Some(self.parse_unary()?);
@@ -278,7 +284,7 @@ impl Parser<'_> {
     /// ('c'))`, `(c) COLOCATE WITH t`, `REFERENCE`.
     fn parse_shard_level(&mut self) -> SqlResult<ShardBy> {
         let start = self.peek().span;
-        self.pos += 1;
+        self.pos += 1; // The caller has checked that this token is SHARD or SUBPARTITION.
         self.expect_keyword("by")?;
         let keyword = ["reference", "hash", "ring", "range", "list"]
             .into_iter()
@@ -337,6 +343,7 @@ impl Parser<'_> {
         let name = self.parse_table_name()?;
         let action = if self.eat_keyword("add") {
             self.eat_keyword("column");
+            // The new column or constraint is parsed into an otherwise empty table definition.
             let mut element = CreateTable::named(name.clone());
             self.parse_table_element(&mut element)?;
             AlterTableAction::Add(element.into())

@@ -77,7 +77,7 @@ impl Parser<'_> {
     /// Returns `None` for DO NOTHING without a conflict target.
     fn parse_on_conflict(&mut self) -> SqlResult<Option<Box<OnConflictClause>>> {
         let start = self.peek().span;
-        self.pos += 2;
+        self.pos += 2; // Skip ON CONFLICT, which the caller has matched.
         let target = if self.at_symbol("(") {
             Some(ConflictTarget::Columns(self.parse_ident_list("a column")?))
         } else if self.eat_keywords(&["on", "constraint"]) {

@@ -1,4 +1,7 @@
 //! Pratt parser for operators. A higher precedence binds tighter.
+//!
+//! Consecutive operators of equal precedence, as in `a + b - c`, form a *chain*: one flat node,
+//! which keeps the height of the syntax tree low.
 
 use super::Parser;
 use super::ast::{Expr, ExprKind, LikeOptions};
@@ -111,7 +114,8 @@ impl Parser<'_> {
         if symbol == "-" && self.peek().kind == TokenKind::Number {
             let is_cast = matches!(self.peek_nth(1).kind, TokenKind::Symbol("::"));
             if !is_cast {
-                return self.parse_number(true, start);
+                let negative = true;
+                return self.parse_number(negative, start);
             }
         }
         let operand = self.parse_subexpr(UNARY_PRECEDENCE)?;
@@ -297,7 +301,7 @@ impl Parser<'_> {
                 .hint("compare with min() or max() of the subquery instead"));
             }
         };
-        self.pos += 2;
+        self.pos += 2; // Skips the quantifier and `(`.
         let (query, child_height) = self.parse_subquery()?;
         self.expect_symbol(")")?;
         self.make_expr(
@@ -341,6 +345,7 @@ impl Parser<'_> {
                 return self.make_expr(kind, start, height);
             }
         };
+        // `make_expr` takes the height of the tallest child.
         self.make_expr(kind, start, chain_height - 1)
     }
 
@@ -372,6 +377,7 @@ impl Parser<'_> {
         let right = self.parse_subexpr(IS_PRECEDENCE + 1)?;
         let height = height.max(right.height);
         let operands = Box::new((left, right));
+        // SQLite's `a IS b` means `a IS NOT DISTINCT FROM b`.
         self.make_expr(
             ExprKind::IsDistinct { operands, negated: is_distinct == negated },
             start,

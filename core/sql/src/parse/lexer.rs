@@ -83,6 +83,7 @@ impl Lexer<'_> {
                     let mut depth = 0_u32;
                     loop {
                         match (self.peek(0), self.peek(1)) {
+                            // Block comments nest, except in SQLite.
                             (b'/', b'*') if depth == 0 || !self.dialect.is_sqlite() => {
                                 depth += 1;
                                 self.pos += 2;

@@ -60,7 +60,7 @@ struct Parser<'t> {
     /// Current nesting depth of expressions and joins.
     depth: u16,
     query_depth: u16,
-    /// Greatest expression height so far in the current query.
+    /// Height of the tallest expression tree so far in the current query.
     max_height: u16,
 }
 

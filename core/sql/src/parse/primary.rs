@@ -1,4 +1,7 @@
 //! Primary expressions: literals, column references, calls, CASE and parentheses.
+//!
+//! An expression's *height* is the depth of its tree, which is limited. The last argument of
+//! `make_expr` is the height of the tallest child, or 0 for a leaf.
 
 use super::Parser;
 use super::ast::{Expr, ExprKind, FunctionCall, Ident, Query, WindowSpec};
@@ -378,6 +381,7 @@ impl Parser<'_> {
             let negative = parser.eat_symbol("-");
             match parser.parse_number(negative, start)?.kind {
                 ExprKind::Literal(Value::Integer(size)) => Ok(size),
+                // A non-integer fails the range check below.
                 _ => Ok(i64::MAX),
             }
         })?;

@@ -40,7 +40,7 @@ mod tests {
     #[test]
     fn requoting_preserves_results() {
         let text = "create table \"a `b\" (\"Id\" int, t text); -- \"comment\"\n\
-            insert into \"a `b\" values (1, 'caption \"it''s\" \\'); select \"Id\", t, $$\"$$ from \"a `b\"";
+            insert into \"a `b\" values (1, 'say \"it''s\" \\'); select \"Id\", t, $$\"$$ from \"a `b\"";
         let rewritten = without_double_quotes(text);
         assert!(!rewritten.contains('"'), "{rewritten}");
         let rows = |text: &str| {

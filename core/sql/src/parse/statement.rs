@@ -247,7 +247,7 @@ pub struct Insert {
     /// Set for COPY.
     pub csv: Option<CopyData>,
     pub conflict: ConflictResolution,
-    /// ON CONFLICT with a target. Without one, `conflict` is `Ignore`.
+    /// ON CONFLICT with a target. ON CONFLICT without a target sets `conflict` to `Ignore` instead.
     pub on_conflict: Option<Box<OnConflictClause>>,
     pub returning: Vec<SelectItem>,
 }

@@ -47,6 +47,7 @@ impl Parser<'_> {
                 self.skip_transaction_keyword();
                 Ok(TransactionControl::Commit)
             }
+            // ROLLBACK, or its synonym ABORT.
             _ => {
                 self.skip_transaction_keyword();
                 if keyword == "rollback" && self.eat_keyword("to") {

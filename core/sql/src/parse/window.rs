@@ -36,7 +36,8 @@ impl Parser<'_> {
             return Ok(None);
         }
         self.pos += 1;
-        let base = Some((self.parse_ident("a window")?, true));
+        let is_bare_name = true;
+        let base = Some((self.parse_ident("a window")?, is_bare_name));
         Ok(Some(WindowSpec { base, ..WindowSpec::default() }))
     }
 
@@ -64,7 +65,8 @@ impl Parser<'_> {
         let mut window = WindowSpec::default();
         let keywords = ["partition", "order", "rows", "range", "groups"];
         if !keywords.iter().any(|it| self.at_keyword(it)) {
-            window.base = self.eat_ident().map(|name| (name, false));
+            let is_bare_name = false;
+            window.base = self.eat_ident().map(|name| (name, is_bare_name));
         }
         if self.eat_keywords(&["partition", "by"]) {
             window.partition_by = self.parse_comma_separated(Self::parse_expr)?;
@@ -117,6 +119,7 @@ impl Parser<'_> {
         if self.eat_keywords(&["current", "row"]) {
             return Ok(FrameBound::CurrentRow);
         }
+        // The offset must stop before the AND of `BETWEEN … AND`.
         let offset =
             if self.eat_keyword("unbounded") { None } else { Some(self.parse_and_operand()?) };
         let is_preceding = self.eat_keyword("preceding");

@@ -62,8 +62,8 @@ pub enum Expr<C, Q> {
         otherwise: Option<Box<Self>>,
     },
     Cast(Box<Self>, Type),
-    /// SQLite: applies type affinity before a comparison. PostgreSQL: checks that each step of an
-    /// integer chain fits the type.
+    /// In the SQLite dialect, applies type affinity before a comparison. In the PostgreSQL dialect,
+    /// checks that each intermediate result of an integer `Chain` fits the type.
     Coerce(Box<Self>, Type),
     Call(Function, Vec<Self>),
     ScalarSubquery(Q),
@@ -89,8 +89,8 @@ impl<C, Q> Expr<C, Q> {
             return Ok(replacement);
         }
         let rewrite_pair =
-            |exprs: &(Self, Self), rewriter: &mut dyn ExprRewriter<C, Q, C2, Q2>| -> SqlResult<_> {
-                Ok((exprs.0.rewrite(rewriter)?, exprs.1.rewrite(rewriter)?))
+            |(left, right): &(Self, Self), rewriter: &mut dyn ExprRewriter<C, Q, C2, Q2>| -> SqlResult<_> {
+                Ok((left.rewrite(rewriter)?, right.rewrite(rewriter)?))
             };
         let rewrite_boxed = |expr: &Self, rewriter: &mut dyn ExprRewriter<C, Q, C2, Q2>| {
             expr.rewrite(rewriter).map(Box::new)
@@ -124,11 +124,9 @@ impl<C, Q> Expr<C, Q> {
                 negated: *negated,
             },
             Self::Between { operands, negated } => {
-                let operands = (
-                    operands.0.rewrite(rewriter)?,
-                    operands.1.rewrite(rewriter)?,
-                    operands.2.rewrite(rewriter)?,
-                );
+                let (value, low, high) = &**operands;
+                let operands =
+                    (value.rewrite(rewriter)?, low.rewrite(rewriter)?, high.rewrite(rewriter)?);
                 Expr::Between { operands: operands.into(), negated: *negated }
             }
             Self::In { operand, list, negated } => Expr::In {
@@ -142,9 +140,10 @@ impl<C, Q> Expr<C, Q> {
                 negated: *negated,
             },
             Self::Like(operands, options) => {
-                let escape = operands.2.as_ref().map(|it| it.rewrite(rewriter)).transpose()?;
+                let (text, pattern, escape) = &**operands;
+                let escape = escape.as_ref().map(|it| it.rewrite(rewriter)).transpose()?;
                 Expr::Like(
-                    (operands.0.rewrite(rewriter)?, operands.1.rewrite(rewriter)?, escape).into(),
+                    (text.rewrite(rewriter)?, pattern.rewrite(rewriter)?, escape).into(),
                     *options,
                 )
             }

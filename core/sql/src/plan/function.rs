@@ -52,9 +52,9 @@ pub enum Function {
     Extract,
     DateTrunc,
     MakeDate,
-    /// Seeded uniform sample.
+    /// A pseudo-random integer from an inclusive range, determined by a seed argument.
     Uniform,
-    /// Seeded Zipf sample.
+    /// A pseudo-random rank from a Zipf distribution, determined by a seed argument.
     Zipf,
 }
 

@@ -146,7 +146,7 @@ impl Default for WindowFrame {
 }
 
 impl Aggregation {
-    /// Total number of partial-state columns.
+    /// Number of columns that hold the calls' partial states, such as the sum and count of `avg`.
     #[must_use]
     pub fn state_width(&self) -> usize {
         self.calls.iter().map(|it| it.function.state_width()).sum()
@@ -155,12 +155,12 @@ impl Aggregation {
 
 impl WindowCall {
     pub fn exprs(&self) -> impl Iterator<Item = &PlanExpr> {
-        let order = self.order_by.iter().map(|it| &it.0);
+        let order = self.order_by.iter().map(|(expr, ..)| expr);
         self.args.iter().chain(&self.filter).chain(&self.partition_by).chain(order)
     }
 
     pub fn exprs_mut(&mut self) -> impl Iterator<Item = &mut PlanExpr> {
-        let order = self.order_by.iter_mut().map(|it| &mut it.0);
+        let order = self.order_by.iter_mut().map(|(expr, ..)| expr);
         self.args.iter_mut().chain(&mut self.filter).chain(&mut self.partition_by).chain(order)
     }
 }

@@ -71,9 +71,11 @@ impl SchemaImporter {
             reader.eat(&["column"]);
             let old_name = reader.peek().map(|it| it.text.clone());
             if start.at(&["change"]) {
+                // MySQL's CHANGE names the old column before the new definition; MODIFY does not.
                 reader.next();
             }
             let position = draft.columns.iter().position(|it| Some(&it.name) == old_name.as_ref());
+            // `read_column` appends the new definition, which then replaces the old one.
             self.read_column(draft, reader);
             if let (Some(position), Some(new_column)) = (position, draft.columns.pop()) {
                 draft.columns[position] = new_column;
@@ -137,9 +139,9 @@ impl SchemaImporter {
         }
     }
 
-    /// Sets the distribution from Citus or a VSchema, overriding PARTITION BY.
-    pub(super) fn set_distribution(&mut self, index: usize, set_distribution: TableDistribution) {
-        self.drafts[index].distribution = set_distribution;
+    /// Sets the distribution from Citus or a Vitess VSchema, overriding PARTITION BY.
+    pub(super) fn set_distribution(&mut self, index: usize, distribution: TableDistribution) {
+        self.drafts[index].distribution = distribution;
         self.drafts[index].partitions.clear();
     }
 }

@@ -9,6 +9,7 @@ use alloc::vec::Vec;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct TableDraft {
+    /// The name as written in the dump, with its schema if any.
     pub(super) path: QualifiedName,
     /// The imported name, disambiguated across schemas.
     pub(super) name: String,
@@ -79,7 +80,7 @@ pub(super) enum TableDistribution {
     List(String),
     /// Replicated to every shard.
     Reference,
-    /// The text after SHARD BY.
+    /// The source already uses Shardlab's own SHARD BY clause; holds the text after those keywords.
     Native(String),
 }
 

@@ -1,5 +1,9 @@
 //! Generates SQL from table drafts. Each statement is validated on a scratch cluster, so the engine
 //! accepts all output.
+//!
+//! A *draft* is a table definition collected from the imported schema. *Deferred* statements, such
+//! as views and queries, run after all tables exist. `translate` turns source tokens into this
+//! engine's SQL.
 
 use super::draft::{ColumnDraft, ForeignKeyDraft, PartitionBound, TableDistribution, TableDraft};
 use super::expression::{identifier_list, quote_identifier, strip_parens};
@@ -80,6 +84,7 @@ impl SchemaImporter {
         for column in &draft.columns {
             lines.push(self.emit_column(&draft, column));
         }
+        // `emit_column` declares a single-column primary key inline.
         for key in draft.keys.iter().filter(|it| it.columns.len() > 1 || !it.primary) {
             let keyword = if key.primary { "primary key" } else { "unique" };
             lines.push(format!("{keyword} ({})", identifier_list(&key.columns)));
@@ -256,6 +261,8 @@ impl SchemaImporter {
                 format!(" shard by hash ({})", quote_identifier(column))
             }
             TableDistribution::VendorHash(column, vendor_hash) => {
+                // The source database's hash function applies only if the key's type was imported
+                // unchanged.
                 let mapped =
                     draft.columns.iter().find(|it| it.name == *column).map(|it| &it.data_type);
                 let mapped = mapped.filter(|it| it.warning.is_none() && it.enum_values.is_empty());

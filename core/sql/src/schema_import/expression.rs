@@ -1,5 +1,5 @@
-//! Token-level translation of foreign expressions and queries: drops schema qualifiers and maps
-//! types and operators.
+//! Token-level translation of expressions and queries from other SQL dialects: drops schema
+//! qualifiers and maps types and operators. A *draft* is a table definition being imported.
 
 use super::SchemaImporter;
 use super::lexer::{Token, TokenKind};
@@ -24,7 +24,7 @@ const SPACED_KEYWORDS: [&str; 26] = [
 /// Bounds how many levels of parentheses are stripped.
 const MAX_UNWRAP_DEPTH: usize = 20;
 
-/// Formats an identifier, quoting it if necessary.
+/// Quotes an identifier unless `select <name>` parses as a reference to that very column.
 pub(super) fn quote_identifier(name: &str) -> String {
     let is_column = |statement: &Statement| {
         let Statement::Query(query) = statement else { return false };
@@ -98,6 +98,7 @@ impl SchemaImporter {
 
     fn translate_token(&self, reader: &mut TokenReader<'_>, token: &Token) -> String {
         let translate_array = |reader: &mut TokenReader<'_>| {
+            // Skip `= any` or `<> all`.
             reader.next();
             reader.next();
             reader.bracketed().and_then(array_elements).map(|it| self.translate(it))

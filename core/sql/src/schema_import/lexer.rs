@@ -92,6 +92,7 @@ impl<'t> Lexer<'t> {
                 3 + digits
             }
             '/' if rest.starts_with("/*") => self.length_through("*/"),
+            // The end of a MySQL version comment.
             '*' if rest.starts_with("*/") => 2,
             _ if rest.starts_with(self.delimiter) => {
                 let length = self.delimiter.len();

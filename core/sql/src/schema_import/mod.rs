@@ -95,6 +95,7 @@ fn is_passthrough(statement: &[Token]) -> bool {
     let word = |i: usize| statement.get(i).map_or("", |it| it.text.as_str());
     match word(0) {
         "select" => !statement.iter().any(|it| it.text == "pg_catalog"),
+        // This engine's own settings, as opposed to those of a dump.
         "set" => ["scatter", "join_strategy", "semi_join", "eager_aggregate", "transaction"]
             .contains(&word(1)),
         // DROP … IF EXISTS is a dump's cleanup before CREATE, and must not run after it.
@@ -132,6 +133,7 @@ pub fn needs_import(text: &str) -> bool {
             &["create", "sequence"],
             &["create", "domain"],
             &["create", "extension"],
+            // A Vitess VSchema, which is JSON.
             &["{"],
         ];
         let has_foreign_options = is_create_table && {
@@ -152,6 +154,7 @@ pub fn needs_import(text: &str) -> bool {
     let tokens_until_error = lexer::tokenize(text.get(..span.end as usize).unwrap_or_default());
     for_each_statement(&tokens_until_error, |statement| {
         let reader = TokenReader::new(statement);
+        // The last assignment wins: it is for the statement that contains the error.
         is_foreign = has_alter_table && (reader.at(&["alter"]) || reader.at(&["create"]));
     });
     // The only foreign feature may be a type or key syntax.
@@ -225,6 +228,7 @@ impl SchemaImporter {
         } else if reader.eat(&["alter"]) {
             self.read_alter(reader, line);
         } else if reader.at(&["select"]) && self.read_citus_call(reader, line) {
+            // `read_citus_call` has handled the statement.
         } else if reader.at(&["drop"])
             && is_passthrough(statement)
             && !self.drop_target_exists(reader)
@@ -251,6 +255,7 @@ impl SchemaImporter {
     }
 
     fn drop_target_exists(&self, mut reader: TokenReader<'_>) -> bool {
+        // Skip DROP and the object type.
         reader.next();
         reader.next();
         let Some(path) = reader.qualified_name() else { return true };
@@ -265,6 +270,7 @@ impl SchemaImporter {
     /// Whether DDL must keep its position instead of being folded into CREATE TABLE. True for
     /// CREATE TABLE AS, for CREATE INDEX and native ALTER TABLE after a query or DML, and for every
     /// later ALTER TABLE of that table.
+    /// *Native* actions are those that this engine can execute itself.
     fn must_keep_order(&self, statement: &[Token]) -> bool {
         let mut reader = TokenReader::new(statement);
         let follows_query_or_dml = || self.deferred.iter().any(|it| it.view_name.is_none());

@@ -34,6 +34,7 @@ impl SchemaImporter {
             if reader.eat(&["partition", "by"]) {
                 self.read_partition_by(draft, &mut reader, line);
             } else if reader.eat(&["shard", "by"]) {
+                // SHARD BY is Shardlab's own clause, so its text is passed through.
                 draft.distribution = TableDistribution::Native(self.translate(reader.tokens));
                 draft.partitions.clear();
                 return;
@@ -52,6 +53,7 @@ impl SchemaImporter {
                     "inheritance is not supported; only the parent's columns are copied",
                 );
             } else if reader.eat(&["global"]) {
+                // LOCALITY GLOBAL becomes a reference table, which is copied to every shard.
                 draft.distribution = TableDistribution::Reference;
             } else if reader.eat(&["regional", "by", "row"]) {
                 let column = if reader.eat(&["as"]) { reader.name() } else { None };
@@ -74,9 +76,9 @@ impl SchemaImporter {
         let name = column.unwrap_or_else(|| "crdb_region".into());
         if !draft.columns.iter().any(|it| it.name == name) {
             // CockroachDB adds the region column implicitly.
-            let string_token = |string_token: &String| Token {
+            let string_token = |text: &String| Token {
                 kind: TokenKind::StringLiteral,
-                text: string_token.clone(),
+                text: text.clone(),
                 line: draft.line,
             };
             draft.columns.push(ColumnDraft {
@@ -138,6 +140,7 @@ impl SchemaImporter {
         };
         if reader.eat(&["partitions"]) {
             let count = reader.next().and_then(|it| it.text.parse().ok()).unwrap_or(0_usize);
+            // The column limit doubles as a cap on this count, which comes from the input.
             draft.partitions = vec![PartitionBound::Hash; count.min(crate::limits::MAX_COLUMNS)];
         }
         if reader.at(&["subpartition"]) {
@@ -242,6 +245,7 @@ impl SchemaImporter {
         };
         let name = self.drafts[index].name.clone();
         let named_arg = |arg_name: &str| {
+            // A named argument, `name => value`, has at least three tokens.
             let has_name = |it: &&&[Token]| it.len() > 2 && it[0].text == arg_name;
             args.iter().find(has_name).and_then(|it| it.last()).map(|it| it.text.as_str())
         };
@@ -255,6 +259,7 @@ impl SchemaImporter {
         let distribution = if is_reference {
             TableDistribution::Reference
         } else {
+            // The positional arguments are the table, the shard key column and the method.
             let is_named = args.get(2).is_some_and(|it| it.len() > 1);
             let method = named_arg("distribution_type")
                 .or_else(|| string_arg(2).map(String::as_str).filter(|_| !is_named));

@@ -140,10 +140,10 @@ impl<'t> TokenReader<'t> {
     }
 }
 
-/// The column name of a key element, ignoring sort order and prefix length.
+/// The column name of an index key element, ignoring sort order and prefix length (`name(10)`).
 fn key_column(tokens: &[Token]) -> Option<String> {
     let mut reader = TokenReader::new(tokens);
-    // CockroachDB and MySQL write expressions in parentheses of their own.
+    // CockroachDB and MySQL parenthesize expression keys, which therefore yield `None` here.
     let name = reader.name()?;
     if reader.at(&["("]) {
         let is_prefix_length =

@@ -1,4 +1,7 @@
 //! CREATE TABLE and CREATE INDEX as PostgreSQL, MySQL and CockroachDB write them.
+//!
+//! Statements are collected into drafts: table definitions that later statements may still amend.
+//! Throughout, `object` is the name of the column, constraint or index that a warning refers to.
 
 use super::SchemaImporter;
 use super::draft::{ColumnDraft, ForeignKeyDraft, IndexDraft, TableDraft, UniqueKeyDraft};
@@ -58,7 +61,8 @@ pub(super) fn is_foreign_keyword(word: &str) -> bool {
     keywords.contains(&word)
 }
 
-/// Distinguishes an inline index or family from a column named `key`, `index` or `family`.
+/// Distinguishes an inline index or family, such as `KEY name (a)`, from a column named `key`,
+/// `index` or `family`, such as `key varchar(10)`.
 fn at_index_definition(reader: TokenReader<'_>) -> bool {
     let mut rest = reader;
     rest.next();
@@ -132,7 +136,7 @@ impl SchemaImporter {
         let object = format!("{}.{}", draft.name, name.as_deref().unwrap_or("key"));
         if reader.eat(&["primary", "key"]) {
             reader.skip_to(&["("]);
-            self.read_key(draft, &mut reader, true, &object, line);
+            self.read_key(draft, &mut reader, /* primary */ true, &object, line);
         } else if reader.eat(&["check"]) {
             draft.checks.extend(reader.bracketed().map(|it| (it.into(), line)));
         } else if reader.eat(&["foreign", "key"]) {
@@ -172,9 +176,9 @@ impl SchemaImporter {
             }
             reader.eat(&["nulls", "not", "distinct"]);
             if unique {
-                self.read_key(draft, &mut reader, false, &object, line);
+                self.read_key(draft, &mut reader, /* primary */ false, &object, line);
             } else {
-                self.read_index(draft, reader, name.as_deref(), false, line);
+                self.read_index(draft, reader, name.as_deref(), /* unique */ false, line);
             }
         } else {
             self.read_column(draft, reader);
@@ -227,6 +231,7 @@ impl SchemaImporter {
             } else if reader.eat(&["match"]) {
                 reader.next();
             } else if reader.eat(&["not", "deferrable"]) || reader.eat(&["not", "valid"]) {
+                // Accepted and ignored.
             } else if reader.eat(&["deferrable"]) || reader.eat(&["initially", "deferred"]) {
                 let reason =
                     "DEFERRABLE is not supported; foreign keys are checked after each statement";
@@ -296,6 +301,7 @@ impl SchemaImporter {
                     .filter(|it| it.kind == TokenKind::StringLiteral)
                     .and_then(|_| reader.next());
             } else if reader.eat(&["null"]) || reader.eat(&["not", "visible"]) {
+                // Accepted and ignored.
             } else {
                 self.warn(
                     line,
@@ -360,7 +366,8 @@ impl SchemaImporter {
             self.warn(line, &object, "expression indexes are not supported");
             return;
         };
-        // INCLUDE is kept only for global indexes; a local index is stored with the full row.
+        // A trailing GLOBAL, GLOBAL ASYNC or LOCAL says whether the index spans all shards. INCLUDE
+        // is kept only for global indexes; a local index is stored with the full row.
         let included = reader.eat(&["include"]).then(|| reader.column_list()).flatten();
         let scope = reader.eat_suffix(&["global", "async"]).then_some(" global async");
         let scope = scope.or_else(|| reader.eat_suffix(&["global"]).then_some(" global"));

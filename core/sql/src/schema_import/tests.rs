@@ -1,4 +1,4 @@
-//! Schema import tests.
+//! Tests the translation of other databases' schemas into our own ("native") SQL dialect.
 
 use super::{import_schema, needs_import};
 use crate::{Cluster, Settings};
@@ -297,6 +297,7 @@ fn vschema_determines_sharding() {
 
 #[test]
 fn native_sql_needs_no_import() {
+    // The typos are deliberate: invalid SQL alone must not trigger an import.
     let native = [
         "SELECT 1",
         "CREATE TABLE t (id INT PRIMARY KEY, a TEXT) SHARD BY HASH (a); INSERT INTO t VALUES (1, 'x')",

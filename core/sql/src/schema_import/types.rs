@@ -1,4 +1,4 @@
-//! Maps foreign data types to the closest supported ones.
+//! Maps the data types of other databases to the closest supported ones.
 
 use super::SchemaImporter;
 use super::lexer::{Token, TokenKind};
@@ -87,6 +87,7 @@ impl SchemaImporter {
         let mut type_args = reader.bracketed();
         loop {
             if reader.eat_any(&IGNORED_MODIFIERS).is_some() {
+                // Consumed and ignored.
             } else if reader.eat(&["unsigned"]) {
                 mapped.name = match mapped.name.as_str() {
                     "smallint" => "integer".into(),
@@ -94,6 +95,7 @@ impl SchemaImporter {
                     _ => mapped.name,
                 };
             } else if reader.eat(&["without", "time", "zone"]) {
+                // This is the default.
             } else if name == "timestamp" && reader.eat(&["with", "time", "zone"]) {
                 mapped.name = "timestamptz".into();
             } else if reader.eat(&["with", "time", "zone"]) {
@@ -155,6 +157,7 @@ impl SchemaImporter {
             let is_text = |it: &&Token| it.kind == TokenKind::StringLiteral;
             let values = values.into_iter().flatten().filter(is_text).map(|it| it.text.clone());
             let values: Vec<String> = values.collect();
+            // CockroachDB lists a database's regions in this enum.
             if path.name == "crdb_internal_region" {
                 self.regions.clone_from(&values);
             }

@@ -1,5 +1,5 @@
 //! Imports a Vitess VSchema. The primary vindex becomes the shard key; lookup vindexes become
-//! global indexes.
+//! global indexes. The JSON arrives as SQL lexer tokens. A *draft* is a definition being imported.
 
 use super::SchemaImporter;
 use super::draft::{ColumnDraft, IndexDraft, TableDistribution, TableDraft};
@@ -25,7 +25,7 @@ fn json_members(tokens: &[Token]) -> Vec<(&str, &[Token])> {
 }
 
 fn json_field<'t>(tokens: &'t [Token], name: &str) -> Option<&'t [Token]> {
-    json_members(tokens).into_iter().find(|it| it.0 == name).map(|it| it.1)
+    json_members(tokens).into_iter().find(|(key, _)| *key == name).map(|(_, value)| value)
 }
 
 fn json_string<'t>(tokens: &'t [Token], name: &str) -> Option<&'t str> {
@@ -47,7 +47,7 @@ impl SchemaImporter {
         let Some(tables) = json_field(tokens, "tables") else {
             for (_, inner) in json_members(tokens)
                 .into_iter()
-                .filter(|it| it.1[0].text == "{" && remaining_depth > 0)
+                .filter(|(_, value)| value[0].text == "{" && remaining_depth > 0)
             {
                 self.read_keyspace(inner, remaining_depth - 1);
             }
@@ -96,6 +96,7 @@ impl SchemaImporter {
                 .and_then(|it| json_string(it, "type"))
                 .unwrap_or(vindex_name);
             let line = vindex.first().map_or(line, |it| it.line);
+            // The first vindex is the primary one.
             if position > 0 && vindex_type.contains("lookup") {
                 // A unique vindex is unique only in its owner table.
                 let owner =
@@ -107,6 +108,7 @@ impl SchemaImporter {
                 self.drafts[index].indexes.push(IndexDraft {
                     name,
                     unique,
+                    // Spliced into the generated SQL, hence the leading space.
                     scope: " global",
                     included: Vec::new(),
                     columns,
@@ -121,7 +123,7 @@ impl SchemaImporter {
                 continue;
             }
             let matches_type =
-                |it: &&(&str, VendorHash)| it.0.strip_prefix("vitess_") == Some(vindex_type);
+                |(hash_name, _): &&(&str, VendorHash)| hash_name.strip_prefix("vitess_") == Some(vindex_type);
             if let Some((_, vendor_hash)) = VendorHash::ALL.iter().find(matches_type) {
                 self.set_distribution(
                     index,

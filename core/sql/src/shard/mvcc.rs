@@ -4,6 +4,9 @@
 //! commit moves the replaced versions to an undo log for older snapshots (as in InnoDB and Oracle,
 //! unlike PostgreSQL). Nothing blocks here, because the gateway owns all locks. Rollback needs no
 //! message: a shard discards the intents that the gateway no longer lists.
+//!
+//! The gateway is the coordinating node; each of its requests lists the transaction's live writes
+//! in `write_ids`. `Overlays` hold the row versions that a read sees in place of the stored ones.
 
 use super::read_view::{Overlays, RowOverrides};
 use super::store::TablePartition;
@@ -134,6 +137,7 @@ impl ShardStore {
     ) -> (ShardResponse, u64) {
         self.transactions.collect_garbage(context.watermark);
         if let ShardRequest::Run { fragment, .. } = request {
+            // Prepare the column chunks that the plan fragment scans.
             self.materialize_chunks(fragment);
         }
         let (mut rows_processed, transactions) = (request.rows(), &self.transactions);
@@ -142,12 +146,14 @@ impl ShardStore {
         } else {
             match request {
                 ShardRequest::Run { fragment, inputs } => {
-                    self.overlays(context, false).and_then(|overlays| {
+                    let read_latest = false;
+                    self.overlays(context, read_latest).and_then(|overlays| {
                         let (response, rows_scanned) = self.run(fragment, inputs, Some(&overlays));
                         rows_processed = rows_scanned;
                         response
                     })
                 }
+                // Index probes set `read_latest`, so they see commits after the snapshot.
                 ShardRequest::Probe { table, index, keys } => self
                     .overlays(context, true)
                     .and_then(|overlays| self.probe_index(table, (*index, keys), Some(&overlays)))
@@ -178,6 +184,7 @@ impl ShardStore {
                 let table_overrides = overrides.entry(Rc::clone(&undo.table)).or_default();
                 table_overrides.insert(undo.row_id, undo.row.clone());
             }
+            // A READ COMMITTED recheck reads these rows at their latest version.
             for (table, row_ids) in context.recheck_rows.iter().flat_map(|rows| rows.iter()) {
                 if let Some(table_overrides) = overrides.get_mut(table) {
                     row_ids.iter().for_each(|row_id| {

@@ -57,6 +57,7 @@ pub struct TableReadView<'s> {
 }
 
 impl<'s> ReadView<'s> {
+    /// The rows of `table` that this shard stores.
     #[must_use]
     pub fn partition(self, table: &str) -> Option<TableReadView<'s>> {
         let partition = self.store.partition(table)?;

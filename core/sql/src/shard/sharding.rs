@@ -27,7 +27,7 @@ pub enum ShardingRule {
     /// Sorted split points, each the inclusive start of a range. NULL sorts first. A split point
     /// may be a key prefix.
     Range(Vec<Vec<Value>>),
-    /// One value list per shard; unlisted values go to the next shard after those.
+    /// List `i` holds the values of shard `i`. Unlisted values count as one more list at the end.
     List(Vec<Vec<Value>>),
     /// In two steps: a partition, then a shard of that partition.
     Subpartitioned(Rc<Subpartitioning>),

@@ -1,4 +1,6 @@
 //! A shard's in-memory row store and B-tree indexes.
+//!
+//! The store holds the latest committed rows. `Overlays` adjust them to what one transaction sees.
 
 use super::chunk::{Chunk, ChunkCache};
 use super::mvcc::MvccState;
@@ -48,6 +50,7 @@ pub struct TablePartition {
     rows: BTreeMap<i64, Row>,
     /// Parallel to `table.indexes`.
     indexes: Vec<BTreeMap<IndexKey, Row>>,
+    /// Columnar copies of the rows, for vectorized scans.
     chunks: ChunkCache,
     /// Total size of the rows' values.
     pub bytes: u64,
@@ -129,7 +132,8 @@ impl ShardStore {
         });
     }
 
-    /// Executes a plan fragment and also returns the number of rows processed.
+    /// Executes a plan fragment and also returns the number of rows processed. `inputs` holds the
+    /// outputs of earlier stages of the query, each with its stage index.
     pub(super) fn run(
         &self,
         fragment: &PhysicalPlan,
@@ -150,6 +154,7 @@ impl ShardStore {
             meter: &meter,
         };
         let response = match fragment {
+            // Partial aggregate states go to the gateway in one block instead of row by row.
             PhysicalPlan::Aggregate(group) if group.mode == AggregateMode::PartialBlock => {
                 executor.aggregate_to_block(group).map(ShardResponse::Groups)
             }
@@ -252,6 +257,7 @@ impl TablePartition {
         }
     }
 
+    /// An empty partition with one empty B-tree for each of the table's indexes.
     pub(super) fn with_indexes(table: Rc<Table>) -> Self {
         let indexes = table.indexes.iter().map(|_| BTreeMap::new()).collect();
         Self { table, rows: BTreeMap::new(), indexes, chunks: ChunkCache::default(), bytes: 0 }
@@ -386,7 +392,7 @@ impl TablePartition {
             self.table.indexes.iter().enumerate().filter(|(_, it)| it.is_checked_locally())
         {
             let mut key = index_key(index, row);
-            key.pop();
+            key.pop(); // Removes the row ID.
             // NULL keys never conflict.
             let can_conflict = index.includes_row(row) && !key.iter().any(Value::is_null);
             if can_conflict && self.index_range(position, &key, None, None)?.next().is_some() {

@@ -42,7 +42,7 @@ impl VendorHash {
 
     #[must_use]
     pub fn keyword(self) -> &'static str {
-        Self::ALL.iter().find(|it| it.1 == self).map_or("", |it| it.0)
+        Self::ALL.iter().find(|(_, hash)| *hash == self).map_or("", |(keyword, _)| *keyword)
     }
 
     /// The type as which a column is hashed; `None` if unsupported. Integers of all widths hash
@@ -71,6 +71,7 @@ impl VendorHash {
             }
             (_, Value::Null) => 0,
             (Self::Citus, _) => {
+                // Citus slices the signed range; flipping the sign bit makes it start at zero.
                 let token = postgres_hash(&key, key_type, 0) as u32 ^ (1 << 31);
                 return (u64::from(token) / ((1 << 32) / shards).max(1)).min(shards - 1);
             }
@@ -84,7 +85,8 @@ impl VendorHash {
             (Self::VitessReverseBits, Value::Integer(key)) => key.reverse_bits() as u64,
             _ => 0,
         };
-        // Key ranges end at whole bytes of the keyspace id: three shards are -55, 55-aa and aa-.
+        // Vitess routes by the vindex's output, the keyspace ID, and splits it at whole bytes.
+        // With three shards, the ranges of the first byte start at 0x00, 0x55 and 0xaa.
         let bits = if shards <= 256 { 8 } else { 16 };
         (((keyspace_id >> (64 - bits)) + 1) * shards - 1) >> bits
     }
@@ -101,6 +103,7 @@ fn vitess_hash(key: i64) -> u64 {
 fn postgres_hash(key: &Value, key_type: Type, seed: u64) -> u64 {
     match key {
         Value::Integer(number) | Value::Timestamp(number) | Value::TimestampTz(number) => {
+            // As in `hashint8`, fold to 32 bits so that equal integers of any width hash alike.
             let folded = number ^ (number >> 32) ^ (number >> 63);
             lookup3(&(folded as u32).to_le_bytes(), seed)
         }

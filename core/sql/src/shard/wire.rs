@@ -52,7 +52,7 @@ pub enum ShardRequest {
         fragment: Rc<PhysicalPlan>,
         inputs: Vec<(usize, Rc<StageOutput>)>,
     },
-    /// Looks up keys in the table's index at this position.
+    /// Looks up `keys` in one of the table's indexes; `index` is its position among them.
     Probe {
         table: String,
         index: usize,
@@ -97,7 +97,8 @@ pub struct GcWatermark {
     pub commit_horizon: CommitSeq,
 }
 
-/// Row IDs by table, for a READ COMMITTED recheck.
+/// Row IDs by table name. Under READ COMMITTED, a statement rechecks these rows at their latest
+/// committed version.
 pub type RecheckRows = Option<Rc<[(Rc<str>, Vec<i64>)]>>;
 
 /// Transaction state sent with each read or write.

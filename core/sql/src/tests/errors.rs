@@ -4,7 +4,8 @@ use super::{cluster, query_rows};
 use crate::Dialect;
 
 fn assert_error(sql: &str, fragments: &[&str]) {
-    let mut cluster = cluster(2, Dialect::Postgres);
+    let shard_count = 2;
+    let mut cluster = cluster(shard_count, Dialect::Postgres);
     assert!(
         cluster
             .run("CREATE TABLE orders (id INTEGER PRIMARY KEY, amount INTEGER, status TEXT)")

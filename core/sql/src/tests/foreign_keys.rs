@@ -1,4 +1,6 @@
 //! Foreign key checks and referential actions.
+//!
+//! A layout is a shard count with a default sharding. In expected rows, `-` is NULL.
 
 use super::{assert_on_all_layouts, query_rows};
 use crate::{Cluster, DefaultSharding, Settings};

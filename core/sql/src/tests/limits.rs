@@ -64,7 +64,7 @@ fn excessive_nesting_is_rejected() {
         for count in [300, 5_000, 100_000] {
             let output = run_on_large_stack(&nested(open, "7", close, count));
             assert!(
-                output.contains("levels"),
+                output.contains("levels deep"),
                 "{open} x {count}: {}",
                 output.chars().take(200).collect::<String>()
             );
@@ -72,7 +72,7 @@ fn excessive_nesting_is_rejected() {
     }
     // Alternating operator precedence also nests.
     let alternating = format!("SELECT 1 {}", "IS NULL = 1 < 2 ".repeat(2_000));
-    assert!(run_on_large_stack(&alternating).contains("levels"));
+    assert!(run_on_large_stack(&alternating).contains("levels deep"));
 }
 
 #[test]

@@ -9,7 +9,7 @@ use alloc::vec::Vec;
 fn cached_plan_matches_fresh_plan() {
     for shards in [1, 3] {
         let settings = Settings { shards, ..Settings::default() };
-        // `keep_plans` bypasses the plan cache.
+        // `keep_plans` retains each query's EXPLAIN tree, and therefore bypasses the plan cache.
         let uncached = Settings { keep_plans: true, ..settings };
         let mut clusters = [Cluster::new(settings), Cluster::new(uncached)];
         let mut run = |sql: &str| {
@@ -75,6 +75,7 @@ fn prepared_query_matches_unprepared() {
         for change in changes {
             cluster.run(change).unwrap();
             for (sql, prepared) in queries.iter().zip(&prepared) {
+                // Probes the small values of `a`, then every tenth of the generated IDs.
                 for parameter in (-1..9).chain((0..60).map(|it| it * it * 2 + it * 10)) {
                     let mut rows = cluster.execute(prepared, parameter).unwrap();
                     let mut expected = cluster

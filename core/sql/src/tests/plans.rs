@@ -53,6 +53,7 @@ fn shards_are_pruned() {
         ("countries", 1),
     ] {
         let result = last_reply(&mut cluster, &alloc::format!("SELECT * FROM {condition}"));
+        // Each contacted shard accounts for one request and one response.
         assert_eq!(result.traffic.messages, 2 * shards, "{condition}");
     }
 }
@@ -140,6 +141,7 @@ fn merge_of_sorted_shards_matches_full_sort() {
     let setup = "CREATE TABLE t (id INTEGER PRIMARY KEY, n INTEGER);
         INSERT INTO t SELECT i, nullif(i * 7 % 10, 0) FROM generate_series(1, 200) i";
     let query = "SELECT n, id FROM t ORDER BY n DESC, id DESC LIMIT 4 OFFSET 18";
+    // NULL is printed as `-`. The 20 NULLs sort first, so the offset leaves two of them.
     super::assert_on_all_layouts(setup, query, &["- 20", "- 10", "9 197", "9 187"]);
     super::assert_on_all_layouts(
         setup,

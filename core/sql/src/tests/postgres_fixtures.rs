@@ -10,6 +10,9 @@ use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
+/// Further mismatches are left out of the failure message once it has this length.
+const MAX_REPORT_BYTES: usize = 20_000;
+
 /// Splits a file into statements and their expected rows.
 fn parse_fixture(text: &str) -> Vec<(String, Vec<&str>)> {
     let mut statements: Vec<(String, Vec<&str>)> = Vec::new();
@@ -46,7 +49,7 @@ fn check_fixture(name: &str, text: &str) {
                 if !statement.to_lowercase().contains("order by") {
                     rows.sort();
                 }
-                if rows != *expected && mismatches.len() < 20_000 {
+                if rows != *expected && mismatches.len() < MAX_REPORT_BYTES {
                     mismatches += &format!(
                         "{shards} shards, by {label}: {statement}\n{rows:?}\n{expected:?}\n\n"
                     );

@@ -1,4 +1,6 @@
 //! Query results in the PostgreSQL dialect under every sharding.
+//!
+//! An expected row lists its values separated by spaces, with `-` for NULL.
 
 use super::assert_on_all_layouts;
 

@@ -31,6 +31,7 @@ fn string_literals_are_coerced() {
 
 #[test]
 fn unsupported_queries_are_rejected() {
+    // Builds CTEs `c0` to `c18`; `next(level)` is the body of the one that reads `c{level}`.
     let chain = |first: &str, next: &dyn Fn(usize) -> String| {
         let rest: String =
             (0..18).map(|level| format!(", c{} as ({})", level + 1, next(level))).collect();
@@ -50,6 +51,7 @@ fn unsupported_queries_are_rejected() {
         let output = run_with_table(&sql);
         assert!(output.contains(expected), "{sql}: {output}");
     }
+    // This chain must succeed, although inlining its expressions would yield 4^18 terms.
     assert_eq!(
         run_with_table(&chain("select id * 0.0 a from t limit 1", &|level| format!(
             "select a + a + a + a a from c{level}"
@@ -104,6 +106,7 @@ fn constraints_can_be_added() {
 
 #[test]
 fn schema_import_keeps_trailing_statements() {
+    // `selct` is misspelled on purpose.
     let sql = "create table a (id int primary key, x int); select create_distributed_table('a', 'id');
         insert into a values (1, 1), (2, 2), (3, 3); update a set x = 9; delete from a where id = 3; selct 1;
         with s as (select sum(x) from a) select * from s";
@@ -156,6 +159,7 @@ fn oversized_cross_join_fails_early() {
 
 #[test]
 fn bigint_and_numeric_compare_with_double_as_double() {
+    // 2^53 + 1 rounds to 2^53 as a double.
     let table = "create table x (f float8, b bigint, n numeric);
         insert into x values (9007199254740992, 9007199254740993, 9007199254740993);";
     let query = "select f = n, f = b, f in (select n from x), f in (select b from x), b in (select f from x) from x";
@@ -194,6 +198,7 @@ fn numeric_scale_of_i64_min_is_rejected() {
 #[test]
 fn double_to_bigint_cast_has_exact_bounds() {
     let cast = |number: &str| run_with_table(&format!("select '{number}'::float8::bigint"));
+    // The outermost doubles within BIGINT's range, then the nearest ones outside it.
     for number in ["9223372036854774784", "-9223372036854775808"] {
         assert_eq!(cast(number), number);
     }

@@ -45,7 +45,7 @@ fn run_script(cluster: &mut Cluster, script: &str) -> Vec<String> {
 const SETUP: &str = "CREATE TABLE test (id INT PRIMARY KEY, value INT, code TEXT UNIQUE);
     INSERT INTO test VALUES (1, 10, 'a'), (2, 20, 'b'), (3, 30, 'c');";
 
-/// Runs the script for several shard counts and every default sharding.
+/// Runs the script for several shard counts and each way to shard a table without `SHARD BY`.
 fn assert_on_all_layouts(script: &str, expected: &[&str]) {
     for shards in [1, 2, 3, 8] {
         for (label, default_sharding) in DefaultSharding::ALL {

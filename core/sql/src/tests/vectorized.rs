@@ -22,6 +22,7 @@ fn random_row(rng: &mut Rng, id: u64) -> String {
         |literal: String| if rng.below(9) == 0 { "NULL".to_string() } else { literal };
     let mut value_rng = Rng::derive(id, 3);
     let bigint = if value_rng.below(400) == 0 {
+        // Close to `i64::MAX`, so that arithmetic overflows.
         9_223_372_036_854_775_800
     } else {
         value_rng.below(1 << 40)
@@ -35,6 +36,7 @@ fn random_row(rng: &mut Rng, id: u64) -> String {
         or_null(format!("{}e{}", value_rng.below(1_000), value_rng.below(9))),
         or_null((value_rng.below(2) == 0).to_string()),
         or_null(format!("'g{}'", value_rng.below(100_000))),
+        // Column `m` is small in the early rows and huge in the last ones.
         or_null(format!(
             "{}.{}",
             value_rng.below(if id < 12_500 { 40 } else { 1 << 52 }),
@@ -179,12 +181,15 @@ fn random_query(rng: &mut Rng) -> String {
 
 #[test]
 fn vectorized_matches_row_execution() {
+    // A quick test run has 72 rounds per case, and a full one has 300.
     let (rounds, mut failed) = (shardlab_test_scale::count(72, 300) as u32, 0);
+    // `work_limit` caps the rows that a statement may process; the last case can exceed it.
     for (seed, rows, work_limit) in [(1, 5_000, u64::MAX), (2, 700, u64::MAX), (3, 5_000, 4_500)] {
         let mut rng = Rng::derive(seed, 11);
-        let settings = Settings { work_limit: work_limit, ..Settings::default() };
+        let settings = Settings { work_limit, ..Settings::default() };
         let mut clusters = [Cluster::new(settings), Cluster::new(settings)];
         clusters[1].disable_vectorization();
+        // Runs SQL on both clusters, compares the outcomes, and returns whether it failed.
         let mut run = |text: &str| {
             let [vectorized, row_mode] = clusters.each_mut().map(|it| it.run(text));
             // Compare debug output, which distinguishes 1.0 from 1.00.
@@ -210,6 +215,7 @@ fn vectorized_matches_row_execution() {
         for round in 0..rounds {
             failed += u32::from(run(&random_query(&mut rng)));
             let id = rng.below(3 * rows + 50);
+            // Interleave writes, and sometimes an open transaction, with the queries.
             match round % 12 {
                 3 => run(&format!("UPDATE t SET a = a + 1 WHERE id BETWEEN {id} AND {}", id + 9)),
                 6 => run(&format!("DELETE FROM t WHERE id = {id}")),
@@ -266,6 +272,7 @@ fn vectorized_top_n_matches_row_execution() {
         "extreme DESC",
         "id DESC",
     ] {
+        // Limits 32 and 33 lie on either side of the executor's `MAX_INSERTION_TOP_K`.
         for (modulus, limit) in [(1, 1), (1, 10), (1, 32), (1, 33), (700, 10)] {
             let query =
                 format!("SELECT id FROM t WHERE id % {modulus} = 0 ORDER BY {order} LIMIT {limit}");

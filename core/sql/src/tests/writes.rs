@@ -1,4 +1,7 @@
 //! INSERT, UPDATE and DELETE across shards.
+//!
+//! A *layout* is a shard count with a sharding method. Expected rows are written as space-separated
+//! values, with `-` for NULL.
 
 use super::{assert_on_all_layouts, cluster, query_rows};
 use crate::Dialect;

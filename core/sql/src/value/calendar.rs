@@ -215,7 +215,8 @@ mod tests {
             (None, None)
         );
         assert_eq!((add_months(first, -1), add_months(last, 1)), (None, None));
-        assert_eq!(add_months(30, 1), day_number_from_ymd(2_000, 2, 29));
+        let january_31 = 30;
+        assert_eq!(add_months(january_31, 1), day_number_from_ymd(2_000, 2, 29));
         assert_eq!(day_number_from_ymd(2_000, 1, 1), Some(0));
         assert_eq!(day_number_from_ymd(2_023, 2, 29), None);
     }

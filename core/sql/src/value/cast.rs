@@ -100,6 +100,7 @@ pub fn cast(value: &Value, target: Type, dialect: Dialect) -> SqlResult<Value> {
             }),
             _ => Err(invalid_cast(value, target, dialect)),
         },
+        // PostgreSQL's exact NUMERIC type, whose values are `Value::Numeric`.
         Type::Decimal(precision_and_scale) => {
             let number = match value {
                 Value::Numeric(number) => Some(number.clone()),
@@ -114,6 +115,7 @@ pub fn cast(value: &Value, target: Type, dialect: Dialect) -> SqlResult<Value> {
                 None => number,
             }))
         }
+        // SQLite's NUMERIC affinity, which yields an integer or a real.
         Type::Numeric => Ok(match coerce_to_number(value) {
             Value::Real(number) => integer_if_exact(number),
             number => number,
@@ -301,9 +303,9 @@ fn numeric_prefix_len(text: &str) -> usize {
     let bytes = text.as_bytes();
     let count_digits =
         |from: usize| bytes[from..].iter().take_while(|it| it.is_ascii_digit()).count();
-    let sign = usize::from(matches!(bytes.first(), Some(b'+' | b'-')));
-    let integer_len = count_digits(sign);
-    let mut end = sign + integer_len;
+    let sign_len = usize::from(matches!(bytes.first(), Some(b'+' | b'-')));
+    let integer_len = count_digits(sign_len);
+    let mut end = sign_len + integer_len;
     let mut fraction_len = 0;
     if bytes.get(end) == Some(&b'.') {
         fraction_len = count_digits(end + 1);
@@ -315,10 +317,10 @@ fn numeric_prefix_len(text: &str) -> usize {
         return 0;
     }
     if matches!(bytes.get(end), Some(b'e' | b'E')) {
-        let sign = usize::from(matches!(bytes.get(end + 1), Some(b'+' | b'-')));
-        let exponent = count_digits((end + 1 + sign).min(bytes.len()));
-        if exponent > 0 {
-            end += 1 + sign + exponent;
+        let sign_len = usize::from(matches!(bytes.get(end + 1), Some(b'+' | b'-')));
+        let exponent_len = count_digits((end + 1 + sign_len).min(bytes.len()));
+        if exponent_len > 0 {
+            end += 1 + sign_len + exponent_len;
         }
     }
     end

@@ -157,7 +157,7 @@ impl Interval {
         let mut text = String::new();
         let mut previous_negative = false;
         let parts = [(self.months / 12, "year"), (self.months % 12, "mon"), (self.days, "day")];
-        for (value, unit) in parts.into_iter().filter(|it| it.0 != 0) {
+        for (value, unit) in parts.into_iter().filter(|(value, _)| *value != 0) {
             let space = if text.is_empty() { "" } else { " " };
             let sign = if previous_negative && value > 0 { "+" } else { "" };
             let plural = if value == 1 { "" } else { "s" };

@@ -21,7 +21,7 @@ pub fn rounded(
             let max_digits = crate::limits::MAX_NUMERIC_DIGITS as i64;
             Value::Numeric(number.rounded(places.clamp(-2 * max_digits, max_digits), mode)?)
         }
-        // PostgreSQL defines these only for NUMERIC and doubles.
+        // PostgreSQL rounds an integer as NUMERIC if `digits` is given, and otherwise as a double.
         Value::Integer(number) if !dialect.is_sqlite() && digits.is_some() => {
             return rounded(&Value::Numeric(Decimal::from(*number)), digits, mode, dialect);
         }

@@ -1,4 +1,6 @@
 //! Date, timestamp and interval arithmetic.
+//!
+//! As in PostgreSQL, a date counts days and a timestamp counts microseconds since 2000-01-01.
 
 use super::calendar::{
     MICROS_PER_DAY, MICROS_PER_SECOND, UNIX_EPOCH_OFFSET_DAYS, add_months, civil_date,
@@ -84,7 +86,7 @@ pub(super) fn binary_op(op: BinaryOp, left: &Value, right: &Value) -> SqlResult<
             Value::Interval(Interval::from_micros(left - right))
         }
         (BinaryOp::Divide, Value::Interval(_), divisor) if to_f64(divisor) == 0.0 => {
-            return Err(SqlError::new(SqlState::DivisionByZero, "division divisor zero"));
+            return Err(SqlError::new(SqlState::DivisionByZero, "division by zero"));
         }
         (BinaryOp::Divide, Value::Interval(interval), divisor) if !to_f64(divisor).is_nan() => {
             Value::Interval(interval.scaled(&|it| it / to_f64(divisor)).ok_or_else(out_of_range)?)

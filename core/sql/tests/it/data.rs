@@ -1,4 +1,6 @@
 //! CSV errors, random distributions and approximate aggregates.
+//!
+//! `cluster(shard_count, setup_sql)` builds a cluster.
 
 use shardlab_testkit_sql::{cluster, reply, rows};
 
@@ -58,7 +60,7 @@ fn approx_count_distinct_is_accurate_on_any_layout() {
         assert_eq!(rows(&mut sharded_cluster, query), single_shard_result);
         // Each shard sends one sketch of at most 4,096 bytes, plus message overhead.
         assert!(reply(&mut sharded_cluster, query).traffic.bytes < 7 * 4_200);
-        // Three standard errors.
+        // The tolerance of 5 % is three standard errors of the sketch.
         assert!(
             single_shard_result[0].parse::<u32>().is_ok_and(|it| it.abs_diff(count) <= count / 20),
             "{single_shard_result:?} for {count}"

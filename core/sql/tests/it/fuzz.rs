@@ -6,7 +6,8 @@ use shardlab_test_scale as scale;
 use shardlab_testkit_sql::{cluster, random, typed};
 
 fn input_count() -> u64 {
-    scale::count(1_000, 4_000)
+    let (quick_run, full_run) = (1_000, 4_000);
+    scale::count(quick_run, full_run)
 }
 
 /// Tokens to splice into generated statements.
@@ -69,6 +70,7 @@ fn mutated_queries_do_not_panic() {
     for _ in 0..input_count() {
         let query = generator.next_query().sql;
         let mut tokens: Vec<&str> = query.split_inclusive([' ', '(', ',']).collect();
+        // Generated column references start with a table alias such as `x1`.
         let is_operand =
             |token: &&str| token.starts_with(|ch: char| ch == 'x' || ch.is_ascii_digit());
         for _ in 0..=rng.below(2) {
@@ -189,6 +191,7 @@ fn shuffled_ddl_does_not_panic() {
         for _ in 0..20 {
             let mut text: Vec<&str> =
                 statements[random_index(statements.len())].split(' ').collect();
+            // Half of the positions are out of range, which leaves the statement intact.
             let pos = random_index(2 * text.len());
             if let Some(token) = text.get_mut(pos) {
                 *token = if token.len() == 1 {
@@ -200,6 +203,7 @@ fn shuffled_ddl_does_not_panic() {
             match cluster.run(&text.join(" ")) {
                 Ok(_) => accepted += 1,
                 Err(error) => {
+                    // "... on this shard" would mean that a shard's tables differ from the catalog.
                     assert!(!error.message.contains("does not exist on this"), "{text:?}")
                 }
             }

@@ -18,6 +18,7 @@ fn schema_import_keeps_hash_function_or_warns() {
     let using_clauses: Vec<&str> =
         imported.sql.lines().filter_map(|it| it.strip_prefix(") shard by hash (k)")).collect();
     assert_eq!(using_clauses, [" using citus;", " using postgres;", ";", " using vitess_xxhash;"]);
+    // Only table `c`, on line 4, cannot keep its hash function.
     assert_eq!(imported.warnings.iter().map(|it| it.line).collect::<Vec<_>>(), [4]);
 }
 
@@ -30,6 +31,7 @@ fn joins_across_hash_functions() {
                 insert into a select * from generate_series(-20, 20); insert into b select * from a"));
             let join = "set join_strategy = repartition; select count(*) from a join b using (k)";
             assert_eq!(rows(&mut cluster, join), ["41"]);
+            // With the same hash function, the join is co-located and takes one round trip.
             assert_eq!(reply(&mut cluster, join).traffic.rounds == 1, left_hash == right_hash);
         }
     }

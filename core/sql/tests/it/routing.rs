@@ -1,4 +1,7 @@
 //! Statement routing: global indexes, lookups, forced joins, `SET scatter = off` and resharding.
+//!
+//! A statement *scatters* if it reads from every shard. `cluster(n, sql)` creates `n` shards and
+//! runs the setup script. `reply` and `rows` run SQL in session 0, where it must succeed.
 
 use shardlab_sql::distributed_planner::JoinStrategy;
 use shardlab_sql::gateway::SCATTER_DISABLED_MESSAGE;
@@ -12,11 +15,14 @@ const SHOP: &str = "create table users (id int primary key, email text, age int)
     insert into orders select i, i * 7 % 400 + 1 from generate_series(1, 800) as i";
 
 fn request_count(cluster: &mut Cluster, text: &str) -> u64 {
+    // Each request to a shard has one response.
     reply(cluster, text).traffic.messages / 2
 }
 
 fn start(cluster: &mut Cluster, session: u32, text: &str) -> Progress {
-    cluster.start(session, &parse(text, Dialect::Postgres).expect(text)[0].0)
+    let statements = parse(text, Dialect::Postgres).expect(text);
+    let (statement, _) = &statements[0];
+    cluster.start(session, statement)
 }
 
 #[test]
@@ -34,7 +40,7 @@ fn global_index_avoids_scatter_and_adds_a_write() {
         (request_count(&mut shop, no_match), rows(&mut shop, no_match)),
         (1, vec!["0".into()])
     );
-    // Two keys are checked, then the row and its entry are written.
+    // The ID and the email are checked for uniqueness, then the row and its index entry are written.
     assert_eq!(request_count(&mut shop, "insert into users values (401, 'x', 1)"), 4);
     assert!(shop.run("insert into users values (402, 'x', 1)").is_err());
     assert!(shop.run("create unique index by_age on users (age) global").is_err());
@@ -84,7 +90,8 @@ fn forced_join_strategies_agree() {
         let traffic = reply(&mut shop, join).traffic;
         costs.push((traffic.messages / 2, traffic.rows));
     }
-    // (requests, rows transferred) for each strategy, in the order of `JoinStrategy::ALL`.
+    // (requests, rows transferred) for auto, gateway, broadcast, repartition, dual repartition and
+    // lookup.
     assert_eq!(costs, [(2, 3), (9, 401), (9, 10), (9, 3), (17, 803), (2, 3)]);
 }
 

@@ -41,6 +41,7 @@ fn predicates_prune_shards() {
         // A cached plan must not reuse its target shards.
         reply(&mut cluster, "select n from t where a = 9");
         let result = reply(&mut cluster, &format!("select n from t where {filter}"));
+        // Each contacted shard accounts for one request and one response.
         assert_eq!(
             (result.rows.len(), result.traffic.messages / 2),
             (count, shards),
@@ -60,6 +61,7 @@ fn colocated_join_requires_the_whole_shard_key() {
         assert_eq!(cluster.gateway().row_counts("t"), cluster.gateway().row_counts("u"));
         let mut rows_transferred =
             |clause| reply(&mut cluster, &format!("select count(*) from t {clause}")).traffic.rows;
+        // A co-located join transfers only one partial count per shard.
         assert_eq!(rows_transferred("join u on a = x and y = b"), 6, "{sharding}");
         assert_eq!(
             rows_transferred("where exists (select 1 from u where a = x and y = b)"),
@@ -107,6 +109,7 @@ fn partial_index_is_used_only_if_query_implies_its_predicate() {
         let result = rows(&mut cluster, &format!("select n from t where {filter}"));
         assert_eq!((result.len(), cluster.rows_processed), (count, rows_scanned), "{filter}");
     }
+    // The plan cached for `n = 5` uses the partial index and must not be reused for `n = 16`.
     reply(&mut cluster, "create index n_is_5 on t (n) where n = 5; select a from t where n = 5");
     assert_eq!(rows(&mut cluster, "select a from t where n = 16"), ["1"]);
 }

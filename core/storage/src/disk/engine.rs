@@ -36,12 +36,14 @@ impl StorageOp {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum StorageResponse {
+    /// The result of a `Get`; `None` if the key is absent.
     Found(Option<Entry>),
     /// The write is durable.
     Written(Entry),
     Scanned(Vec<Entry>),
 }
 
+// `tagged!` hashes each variant with a fixed tag, so that reordering preserves trace hashes.
 tagged!(StorageResponse { 0 Found(payload), 1 Written(payload), 2 Scanned(payload) });
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
@@ -91,6 +93,7 @@ tagged!(BackgroundEvent {
 #[derive(Clone, Debug, Default)]
 pub struct EngineOutput {
     pub changes: Vec<FileChange>,
+    /// Disk reads that the caller must perform and answer with `on_read_complete`.
     pub reads: Vec<BlockRead>,
     /// `(operation ID, response, cost)` of each completed operation.
     pub responses: Vec<(u32, StorageResponse, IoCost)>,
@@ -102,6 +105,7 @@ pub struct EngineOutput {
 pub struct StorageBugs {
     /// A write is acknowledged before its log record is on the disk.
     pub early_ack: bool,
+    /// An SSTable's Bloom filter leaves out deleted keys.
     pub filter_omits_tombstones: bool,
     /// Compaction drops tombstones that still shadow older values.
     pub early_tombstone_drop: bool,
@@ -171,6 +175,7 @@ impl DiskEngine {
 #[must_use]
 pub fn recoverable_entries(config: EngineConfig, files: &Files) -> Vec<Entry> {
     let (mut engine, _) = DiskEngine::open(config, StorageBugs::default(), files);
+    // Scans skip tombstones (entries without a value), so take those from all WAL segments.
     let (mut found, _) = Wal::recover(files, 0);
     found.retain(|entry| entry.value_len.is_none());
     let mut next = Some(0);

@@ -18,6 +18,7 @@ pub struct BlockAddr {
 pub const ROOT_FILE: u32 = 0;
 /// The file with the pages of a B-tree.
 pub const PAGE_FILE: u32 = 1;
+/// The first ID for files created at run time, such as WAL segments and SSTables.
 pub const FIRST_DYNAMIC_FILE: u32 = 2;
 
 const BLOCK_HEADER_BYTES: u64 = 8;

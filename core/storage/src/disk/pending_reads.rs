@@ -43,6 +43,7 @@ impl PendingReads {
         self.last_read_id
     }
 
+    /// Parks `task` until the block arrives. Appends a request to `reads` unless one is in flight.
     pub fn wait(
         &mut self,
         mut task: Task,

@@ -69,7 +69,7 @@ impl Wal {
         self.files.last().copied().unwrap_or_default()
     }
 
-    /// Buffers a write and assigns its sequence number.
+    /// Buffers a write and assigns its sequence number. A `value_len` of `None` is a tombstone.
     pub fn append(&mut self, key: Key, value_len: Option<u32>) -> Entry {
         self.seq += 1;
         let entry = Entry { key, seq: self.seq, value_len };

@@ -18,6 +18,7 @@ impl Mvcc {
             Task::Read(read) => Some(read.read_ts),
             Task::Write(_) | Task::GcScan(_) | Task::GcDelete(_) => None,
         });
+        // `ignores_snapshots` is a planted bug.
         let snapshots = self.snapshots.iter().copied().filter(|_| !self.ignores_snapshots);
         reads.chain(snapshots).fold(self.last_acked_ts, Timestamp::min)
     }
@@ -40,6 +41,7 @@ impl Mvcc {
             };
             self.gc_cursor = key + 1;
             self.gc_pending.remove(&key);
+            // `sweeps` counts each key's outstanding operations, starting with this scan.
             self.sweeps.insert(key, 1);
             self.enqueue(
                 StorageOp::Scan { start: seek_key(key, self.gc_watermark), limit: SWEEP_BATCH },
@@ -48,7 +50,7 @@ impl Mvcc {
         }
     }
 
-    /// Deletes the obsolete versions of `key` among the scanned `entries`.
+    /// Deletes the obsolete versions of `key` among the scanned `entries`, which are newest first.
     pub(super) fn sweep(&mut self, key: Key, entries: &[Entry]) {
         let version_count = entries.partition_point(|entry| decode(entry).key == key);
         let is_deleted = version_count > 0 && decode(&entries[0]).value_len.is_none();

@@ -1,5 +1,7 @@
 //! Version key encoding: key (32 bits), inverted timestamp (31 bits), tombstone flag (1 bit).
 //! Versions sort by key, newest first.
+//!
+//! An `Entry` stores only the length of its value; a `value_len` of `None` marks a tombstone.
 
 use crate::disk::{Entry, Key};
 

@@ -58,10 +58,12 @@ pub struct Mvcc {
     gc_cursor: Key,
     /// Outstanding GC operations for each key that is being collected.
     sweeps: BTreeMap<Key, u32>,
+    /// Queued and running engine operations, by engine operation ID.
     tasks: BTreeMap<u32, Task>,
     last_op_id: u32,
     queued_ops: VecDeque<(u32, StorageOp)>,
-    /// Number of engine batches combined into each in-flight batch.
+    /// One call may merge several of the engine's disk write batches into one. This holds the
+    /// number of engine batches in each merged write that is in flight, oldest first.
     batches: VecDeque<u32>,
     versions: u64,
     /// Planted bug: open snapshots do not hold back the GC watermark.
@@ -74,6 +76,8 @@ impl Mvcc {
     pub fn open(contents: &[Entry], bugs: StorageBugs) -> (Self, Vec<Entry>) {
         let mut mvcc = Self { ignores_snapshots: bugs.early_gc, ..Self::default() };
         let mut newest: Vec<Entry> = Vec::new();
+        // An entry without a `value_len` is a tombstone. Before decoding, it marks a collected
+        // version; after decoding, it is a version that deletes its key.
         for version in contents.iter().filter(|it| it.value_len.is_some()).map(key::decode) {
             mvcc.last_acked_ts = mvcc.last_acked_ts.max(version.seq);
             mvcc.versions += 1;
@@ -198,7 +202,8 @@ impl Mvcc {
         self.queued_ops.push_back((self.last_op_id, op));
     }
 
-    /// Reports `completed` batches and drives the engine until all work is blocked on I/O.
+    /// Tells the engine that `completed` of its disk write batches have finished, then drives it
+    /// until all work is blocked on I/O.
     fn run(
         &mut self,
         engine: &mut DiskEngine,

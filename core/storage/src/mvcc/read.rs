@@ -32,6 +32,7 @@ impl SnapshotRead {
     pub(super) fn consume(&mut self, entries: &[Entry], cost: IoCost) -> Option<StorageResponse> {
         self.cost.blocks_accessed += cost.blocks_accessed;
         self.cost.blocks_read += cost.blocks_read;
+        // A decoded version has its timestamp in `seq`, and no `value_len` if it is a tombstone.
         let mut versions = entries.iter().map(decode);
         let Some(limit) = self.limit.map(|it| it as usize) else {
             return Some(StorageResponse::Found(
@@ -41,6 +42,7 @@ impl SnapshotRead {
         for version in versions {
             if version.key >= self.resume_key {
                 let is_visible = version.seq <= self.read_ts;
+                // Versions come newest first, so the first visible one settles its key.
                 self.resume_key = version.key + Key::from(is_visible);
                 self.found.extend(Some(version).filter(|it| is_visible && it.value_len.is_some()));
             }

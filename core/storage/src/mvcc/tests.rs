@@ -1,4 +1,6 @@
 //! Model-based MVCC tests with crashes, plus read cases adapted from TinyKV's transaction tests.
+//!
+//! An `Entry`'s `seq` is its version timestamp, and a `value_len` of `None` marks a deletion.
 
 use super::key::{KEY_MAX, MAX_TIMESTAMP, decode, encode};
 use super::{Mvcc, MvccError, Timestamp};
@@ -20,6 +22,7 @@ struct Harness {
     engine: DiskEngine,
     mvcc: Mvcc,
     durable: Files,
+    /// The files as reads see them: `durable` plus the in-flight writes.
     visible: Files,
     in_flight: VecDeque<Vec<FileChange>>,
     reads: Vec<BlockRead>,
@@ -135,6 +138,7 @@ impl Harness {
     fn crash_and_recover(&self, rng: &mut Rng) -> Self {
         let mut files = self.durable.clone();
         for change in self.in_flight.iter().flatten().cloned() {
+            // Each in-flight write is lost, completed or torn.
             match rng.below(3) {
                 0 => {}
                 1 => files.apply(change),
@@ -219,6 +223,7 @@ fn scan_key_version_encoding() {
     let versions = versions.as_flattened().as_flattened();
     assert!(versions.is_sorted_by(|a, b| encode(a) < encode(b)));
     for version in versions {
+        // The stored key encodes the version; the engine's own `seq` is arbitrary here.
         assert_eq!(decode(&Entry { key: encode(version), seq: 9, value_len: Some(0) }), *version);
     }
 }
@@ -239,7 +244,8 @@ fn populated_harness(config: EngineConfig) -> Harness {
 
 #[test]
 fn rejects_out_of_range_operations() {
-    let mut harness = populated_harness(configs()[0].1);
+    let [(_, config), ..] = configs();
+    let mut harness = populated_harness(config);
     assert_eq!(harness.submit(StorageOp::Get(2), Some(61)), Err(MvccError::TooNew));
     assert_eq!(harness.submit(StorageOp::Delete(2), Some(60)), Err(MvccError::TooOld));
     assert_eq!(
@@ -259,7 +265,7 @@ fn visible_timestamps(config: EngineConfig, op: StorageOp, timestamp: Timestamp)
     match harness.last_response {
         Some(StorageResponse::Found(found)) => found.iter().map(|it| it.seq).collect(),
         Some(StorageResponse::Scanned(found)) => found.iter().map(|it| it.seq).collect(),
-        b => panic!("{b:?}"),
+        other => panic!("{other:?}"),
     }
 }
 

@@ -36,7 +36,8 @@ fn aliases_parse_like_canonical_names() {
 
 #[test]
 fn metric_aliases_parse_as_separate_words() {
-    for (alias, canonical) in aliases::METRICS {
+    // A separate leading `not` negates the expectation.
+    for (alias, canonical) in aliases::METRICS.iter().filter(|(alias, _)| *alias != "not-begun") {
         assert_equivalent("raft 3 nodes\nexpect $ = 0", &alias.replace('-', " "), canonical);
     }
 }
@@ -62,14 +63,17 @@ fn statement_and_option_aliases_parse_like_canonical_names() {
 
 #[test]
 fn user_names_are_not_resolved() {
+    // `cut` is a legacy keyword, but here it is the name that the user gave to the traffic.
     let (scenario, _) = parse(LABS, "raft 3 nodes\ntraffic cut: 10/s\nat 1s quiet cut");
     assert_eq!(scenario.statements[1].command, Command::StopTraffic("cut".into()));
 }
 
 #[test]
 fn legacy_option_can_be_varied() {
+    // `vary` yields one scenario per value. `piece` is the legacy spelling of `chunk`.
     let variants = vary::variants(LABS, "vary piece 1kB 2kB\nraft 3 nodes, piece 4kB\n");
-    assert_eq!(variants[1].1, "raft 3 nodes, piece 2kB\n");
+    let (_value, second_scenario) = &variants[1];
+    assert_eq!(second_scenario, "raft 3 nodes, piece 2kB\n");
 }
 
 #[test]

@@ -1,8 +1,13 @@
+//! The warning about clock drift that lets a Raft leader's read lease outlast an election.
+//!
+//! `drift n1 -50%` runs that node's clock at half speed; `nemesis drift` injects random drift.
+
 use shardlab::LABS;
 use shardlab::scenario::parse;
 
 #[test]
 fn warns_when_drift_makes_lease_unsafe() {
+    // Each case is a scenario and the one-based line of the expected warning, if any.
     for (text, warning_line) in [
         ("raft 3 nodes, reads lease\nat 1s drift n1 -50%", Some(2)),
         ("raft 3 nodes, reads lease\nat 1s drift leader -50%", Some(2)),
@@ -21,6 +26,7 @@ fn warns_when_drift_makes_lease_unsafe() {
         ("raft 3 nodes, reads lease\nnemesis drift", None),
     ] {
         let (_, diagnostics) = parse(LABS, &format!("{text}\n"));
+        // The warning reads "… lease can last …ms, but a new leader can be elected after …ms".
         let warning = diagnostics.iter().find(|it| it.message.contains("can last"));
         assert_eq!(warning.map(|it| it.line), warning_line, "{text}: {diagnostics:?}");
         assert!(

@@ -1,3 +1,10 @@
+//! Parsing of cluster declarations.
+//!
+//! `ids` declares ID generators, which hold no keys; `pages of` sets the leaf size of their index
+//! and `backwards` their reaction to a clock regression. `place` declares a *placement analysis*,
+//! which assigns keys to nodes without simulating them. `bounded` (hashing with bounded loads) is
+//! available only there.
+
 use shardlab::LABS;
 use shardlab::scenario::parse;
 
@@ -8,6 +15,7 @@ fn parses_id_generators() {
     let (scenario, diagnostics) = parse(LABS, text);
     assert!(diagnostics.is_empty(), "{diagnostics:?}");
     assert_eq!(scenario.cluster_names().collect::<Vec<_>>(), ["a", "b"]);
+    // `b` has one node by default.
     assert_eq!(
         scenario.clusters.iter().map(|it| it.kind.capabilities().nodes(&it.common)).sum::<u32>(),
         4
@@ -55,7 +63,7 @@ fn invalid_clusters_are_diagnosed() {
         ("ring a: 3 nodes\nids a: ulid", "already"),
         ("at 1s ids ulid", "is a declaration"),
         ("at 1s bounded 3 nodes", "is a declaration"),
-        ("bounded 3 nodes", "only a placement analysis"),
+        ("bounded 3 nodes", "only available as a placement analysis"),
         ("place a: raft, 3 nodes", "strategy"),
     ] {
         let (_, diagnostics) = parse(LABS, text);

@@ -1,3 +1,6 @@
+//! The parser estimates the cost of placing a scenario's keys on nodes, in probes of a node, ring
+//! point or slot. It rejects and drops statements that exceed 5,000,000,000 probes.
+
 use shardlab::LABS;
 use shardlab::scenario::parse;
 
@@ -44,7 +47,8 @@ fn high_cost_within_limit_is_accepted() {
         "ring 8 nodes, 64 vnodes, 4 copies\nload 1000000 keys \"u{n}\"",
         "ring 8 nodes, 64 vnodes, 3 replicas\nload 1000000 keys \"u{n}\"\nat 2s restart n1\nat 3s leave n2",
     ] {
-        assert_eq!(parse(LABS, text).1, [], "{text}");
+        let (_, diagnostics) = parse(LABS, text);
+        assert_eq!(diagnostics, [], "{text}");
     }
 }
 

@@ -1,12 +1,15 @@
+//! Parsing and completion of `expect` lines. In `staleness(a)`, the argument names a cluster.
+
 use shardlab::LABS;
 use shardlab::scenario::Assertion;
 use shardlab::scenario::{complete, parse, print};
 
+/// Returns the assertion and the diagnostics. Also checks that printing and reparsing preserves it.
 fn parse_assertion(assertion: &str) -> (Option<Assertion>, Vec<String>) {
     let text = format!("raft a: 3 nodes\nexpect {assertion}\n");
     let (scenario, diagnostics) = parse(LABS, &text);
     let assertion = scenario.expectations.first().map(|expectation| expectation.assertion.clone());
-    let reparsed = parse(LABS, &print(&scenario)).0;
+    let (reparsed, _) = parse(LABS, &print(&scenario));
     assert_eq!(
         reparsed.expectations.first().map(|expectation| expectation.assertion.clone()),
         assertion,

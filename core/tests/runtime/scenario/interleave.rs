@@ -1,3 +1,5 @@
+//! Interleavings of the steps of concurrent sessions (`t1`, `t2`). Each is a scenario of its own.
+
 use shardlab::LABS;
 use shardlab::scenario::interleave::*;
 use shardlab::scenario::parse;
@@ -9,18 +11,21 @@ const SCENARIO: &str = "database x = 1\nt1: read x\nafter 0ms caption \"Now.\"\n
 #[test]
 fn enumerates_each_interleaving_once() {
     let interleavings = Interleavings::from_source(LABS, SCENARIO).expect("two sessions");
+    // The two steps of `t2` can take any two of the five positions.
     assert_eq!(interleavings.total(), 10);
-    let texts: BTreeSet<String> = (0..10).map(|rank| interleavings.text(rank, false)).collect();
+    let is_sampled = false;
+    let texts: BTreeSet<String> = (0..10).map(|rank| interleavings.text(rank, is_sampled)).collect();
     assert_eq!(texts.len(), 10);
     for text in texts.iter() {
         assert!(text.starts_with("database x = 1\nt") && text.ends_with("\nend 8s\n"), "{text}");
         let position = |line: &str| text.find(line).expect("every step should be present");
         assert!(
             position("t1: read x") < position("t1: write")
-                && position("t1: write") < position("t1: c")
+                && position("t1: write") < position("t1: commit")
         );
         assert!(position("t2: read x") < position("t2: commit") && !text.contains("caption"));
-        assert_eq!(parse(LABS, text).1, []);
+        let (_, diagnostics) = parse(LABS, text);
+        assert_eq!(diagnostics, []);
     }
 }
 
@@ -28,7 +33,8 @@ fn enumerates_each_interleaving_once() {
 fn sampling_covers_all_interleavings() {
     let interleavings = Interleavings::from_source(LABS, SCENARIO).expect("two sessions");
     let mut counts: std::collections::BTreeMap<String, u32> = Default::default();
-    (0..2_000).for_each(|seed| *counts.entry(interleavings.text(seed, true)).or_default() += 1);
+    let is_sampled = true;
+    (0..2_000).for_each(|seed| *counts.entry(interleavings.text(seed, is_sampled)).or_default() += 1);
     assert_eq!(counts.len(), 10);
     assert!(counts.values().all(|count| (120..300).contains(count)), "{counts:?}");
 }

@@ -1,14 +1,18 @@
+//! A `nemesis` statement injects seeded random faults. `expand_source` replaces it with ordinary
+//! timed statements such as `at 1204ms crash n3`.
+
 use shardlab::LABS;
 use shardlab::scenario::When;
 use shardlab::scenario::nemesis::*;
 use shardlab::scenario::{Command, Scenario, parse};
 
+/// The words after `nemesis` are fault kinds; `mix` is a subset of all kinds chosen by the seed.
 const SCENARIO: &str = "seed 3\nraft 5 nodes\nnemesis crash pause partition one-way lose slow skew transfer members snapshot mix, every 100ms..1s, until 20s\nend 30s\n";
 
 #[test]
 fn expansion_parses_to_same_statements() {
     let (original, diagnostics) = parse(LABS, SCENARIO);
-    // Raft replicas never read the wall clock.
+    // The parser flags `skew` as ineffective, because Raft replicas never read the wall clock.
     let span_texts: Vec<&str> =
         diagnostics.iter().map(|it| &SCENARIO[it.start as usize..it.end as usize]).collect();
     assert_eq!(span_texts, ["skew"], "{diagnostics:?}");
@@ -32,6 +36,7 @@ fn full_disk_regains_original_capacity() {
     let count =
         |fragment: &str| expanded_source.lines().filter(|line| line.ends_with(fragment)).count();
     assert!(count("disk n1 full") > 0 && count("disk n2 full") > 0, "{expanded_source}");
+    // A full disk is healed by restoring its size. `n1` declares no limit, hence `size none`.
     assert_eq!(count("disk n1 full"), count("disk n1 size none"));
     assert_eq!(count("disk n2 full"), count("disk n2 size 64000B"));
     let (_, diagnostics) = parse(LABS, &expanded_source);
@@ -52,6 +57,7 @@ fn every_fault_is_healed() {
         |fragment: &str| expanded_source.lines().filter(|line| line.contains(fragment)).count();
     let crashes = [" crash ", " wipe ", " corrupt ", " full"].map(count).iter().sum::<usize>();
     assert_eq!(crashes, count(" restart "));
+    // After `lie`, a disk acknowledges writes before they are durable; `honest` ends that.
     assert_eq!(count(" lie "), count(" honest"));
     assert_eq!(count(" full"), count(" size none"));
     assert_eq!(count(" pause "), count(" resume "));

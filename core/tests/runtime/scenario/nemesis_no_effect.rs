@@ -1,3 +1,13 @@
+//! Warnings for faults of a `nemesis` (a random fault schedule) that cannot affect the cluster.
+//!
+//! - `jump` and `skew` shift wall clocks. A ring depends on those only with replication or joins,
+//!   and a quorum cluster only with deletes in these cases.
+//! - `wipe`, `corrupt` and `lie` (acknowledging unsynced writes) need a cluster that tolerates a
+//!   lost disk. `lie` also needs a crash, which a restart, `tear` or a full disk can cause.
+//! - `partition`, `one-way`, `replay` (a late duplicate message), `transfer` (of leadership) and
+//!   `members` (membership changes) need several nodes.
+//! - `leave` removes only nodes that `join` added. `mix` is a random subset of all faults.
+
 use shardlab::LABS;
 use shardlab::scenario::parse;
 
@@ -39,6 +49,7 @@ fn warns_about_ineffective_faults() {
         assert_eq!(span_texts, ineffective, "{text}: {diagnostics:?}");
         assert!(diagnostics.iter().all(|diagnostic| diagnostic.is_warning));
     }
+    // `ids` declares ID generators, which a nemesis does not affect at all.
     let (_, diagnostics) =
         parse(LABS, "ids a: ulid, 2 nodes, 10/s each, 9 ids\nnemesis jump, until 9s\nend 20s\n");
     assert!(diagnostics.len() == 1 && diagnostics[0].is_warning, "{diagnostics:?}");

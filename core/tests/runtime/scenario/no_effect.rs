@@ -1,8 +1,12 @@
+//! The parser reports statements and options that would have no effect on the declared clusters.
+
 use shardlab::LABS;
 use shardlab::scenario::parse;
 
 #[test]
 fn ineffective_statements_are_diagnosed() {
+    // Each scenario yields one diagnostic, whose span ends with `span_text`. An option or command
+    // that the cluster would ignore is a warning; the undeclared name `z` is an error.
     for (text, span_text, is_warning) in [
         ("raft 3 nodes\nat 1s weight n1 2", "weight n1 2", true),
         ("quorum 3 nodes\nat 1s weight n1 2", "weight n1 2", true),
@@ -36,9 +40,13 @@ fn ineffective_statements_are_diagnosed() {
                 (&text[diagnostic.start as usize..diagnostic.end as usize], diagnostic.is_warning)
             })
             .collect();
-        assert!(actual.len() == 1 && actual[0].1 == is_warning, "{text}: {diagnostics:?}");
-        assert!(actual[0].0.ends_with(span_text), "{text}: {diagnostics:?}");
+        let [(actual_span, actual_is_warning)] = actual[..] else {
+            panic!("{text}: expected one diagnostic, found {diagnostics:?}");
+        };
+        assert_eq!(actual_is_warning, is_warning, "{text}: {diagnostics:?}");
+        assert!(actual_span.ends_with(span_text), "{text}: {diagnostics:?}");
     }
+    // In these similar scenarios, every statement takes effect.
     for text in [
         "ring 3 nodes\nat 1s weight n1 2",
         "place a: jump, 3 nodes\nplace b: ring, 3 nodes\nat 1s weight n1 2",

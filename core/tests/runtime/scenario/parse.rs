@@ -1,8 +1,11 @@
+//! Diagnostics and option parsing of the scenario language.
+
 use shardlab::LABS;
 use shardlab::scenario::parse::*;
 
 #[test]
 fn diagnostics_have_spans_and_suggestions() {
+    // Each scenario has one mistake. An empty suggestion means that none is offered.
     for (text, span_text, suggestion, is_warning) in [
         ("network latency 1ms, bandwith 5kB/s", "bandwith", "bandwidth", false),
         ("ring a: 2 nodes\nexpect lost == 0", "==", "=", false),
@@ -57,6 +60,7 @@ fn diagnostics_have_spans_and_suggestions() {
 
 #[test]
 fn none_resets_every_option() {
+    // Both commands of a pair must parse identically. The `skew` pair checks the optional `+` sign.
     for (with_none, equivalent) in [
         ("disk n1 write none, sync none, fails none", "disk n1 write 0ms, sync 0ms, fails 0%"),
         ("disk lie none", "disk honest"),
@@ -88,6 +92,8 @@ fn repeated_diagnostics_are_deduplicated() {
         ("ring 3 nodes\ncrash n9 n9", "unknown name"),
     ] {
         let (scenario, diagnostics) = parse(LABS, text);
+        // A `nemesis` line expands to many fault statements, each with the same problem. The last
+        // case instead repeats the unknown name `n9` within one statement.
         assert!(scenario.statements.len() > 5 || text.contains("n9"), "{text}");
         assert_eq!(diagnostics.len(), 1, "{text}: {diagnostics:?}");
         assert!(diagnostics[0].message.contains(expected), "{text}: {diagnostics:?}");

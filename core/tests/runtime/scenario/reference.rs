@@ -1,9 +1,12 @@
+//! Tests of the scenario language's built-in keyword reference.
+
 use shardlab::LABS;
 use shardlab::scenario::keywords::{metrics, statement_keywords};
 use shardlab::scenario::parse;
 use shardlab::scenario::reference::*;
 
-/// Each example must parse after one of these or after a lab's own example.
+/// Scenario openings that declare what an example may refer to. Each example must parse after one
+/// of these, or after one of the example lines that the labs provide.
 const PREAMBLES: [&str; 10] = [
     "",
     "ring 5 nodes\ntraffic c: 10/s, 100% get\nload 100 keys \"k{n}\"\nat 1s crash n2\n",
@@ -46,10 +49,11 @@ fn percentiles_document_their_error() {
             .description
     };
     for (keyword, short_description) in metrics(LABS) {
+        // Percentiles and maxima come from histogram buckets, which round values up.
         let is_bucketed =
             keyword.split('-').any(|part| matches!(part, "p50" | "p99" | "p999" | "max"));
         assert_eq!(
-            description_of(keyword).ends_with("up to 3.1 % too high"),
+            description_of(keyword).contains("up to 3.1%"),
             is_bucketed,
             "{keyword}"
         );
@@ -63,6 +67,7 @@ fn percentiles_document_their_error() {
 #[test]
 fn every_command_is_listed_once() {
     let sections = reference(LABS);
+    // The sections on general statements are those before "Client operations".
     let statements = sections.iter().take_while(|section| section.title != "Client operations");
     let commands = sections.iter().filter(|it| it.title == "Lab-specific commands");
     let mut listed =
@@ -82,7 +87,7 @@ fn every_example_parses() {
             assert!(!entry.description.is_empty(), "{}", entry.keyword);
             assert!(entry.example.contains(entry.keyword), "{}: {}", entry.keyword, entry.example);
             let first_diagnostic = |preamble: &&str| {
-                let diagnostics = parse(LABS, &format!("{preamble}{}\n", entry.example)).1;
+                let (_, diagnostics) = parse(LABS, &format!("{preamble}{}\n", entry.example));
                 diagnostics.into_iter().next().map(|item| item.message)
             };
             let examples = LABS.keywords(|lab| lab.examples).map(|(_, line)| format!("{line}\n"));

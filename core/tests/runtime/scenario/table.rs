@@ -1,3 +1,5 @@
+//! Parsing of the vertical partitioning statements: `table`, `groups`, `query` and `scan`.
+
 use shardlab::LABS;
 use shardlab::scenario::parse;
 
@@ -10,6 +12,7 @@ fn parses_table_definition() {
     let users = &scenario.tables[0];
     assert_eq!(users.table.columns, [8, 40, 4_000, 30_000]);
     assert_eq!((users.table.rows, users.table.page_bytes), (5_000, 16_000));
+    // Groups list column indexes without the key (0). The ungrouped `avatar` gets its own group.
     assert_eq!(users.effective_groups(), [vec![1], vec![2], vec![3]]);
     assert_eq!(users.queries.len(), 2);
 }
@@ -32,6 +35,7 @@ fn invalid_tables_are_diagnosed() {
         ("table t: id 8B, a 4B\nquery t: a", "percentage"),
         ("table t: id 8B, a 4B\ngroups t: a | a", "two groups"),
         ("table t: id 8B, a 4B\ngroups t: a |", "expected column names"),
+        // The shares of a table's queries must add up to 100%.
         ("table t: id 8B, a 4B\nquery t: 80% a", "80.00%"),
         ("table t: id 8B\ntable t: id 8B", "already"),
     ] {
@@ -41,5 +45,6 @@ fn invalid_tables_are_diagnosed() {
             "{text}: {diagnostics:?}"
         );
     }
-    assert!(parse(LABS, valid_table).1.is_empty());
+    let (_, diagnostics) = parse(LABS, valid_table);
+    assert!(diagnostics.is_empty());
 }

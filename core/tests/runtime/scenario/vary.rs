@@ -1,3 +1,5 @@
+//! The `vary` statement, which derives one scenario text per value of a parameter.
+
 use shardlab::LABS;
 use shardlab::scenario::vary::*;
 
@@ -10,9 +12,11 @@ fn each_value_yields_a_variant() {
     let text = "vary nodes 1..8\nraft a: 3 nodes, reads log\nring b: 3 nodes, 3 replicas\nexpect nodes = 3\n";
     let generated = variants(LABS, text);
     let values: Vec<&str> = generated.iter().map(|(value, _)| value.as_str()).collect();
+    // A range is swept by doubling.
     assert_eq!(values, ["1", "2", "4", "8"]);
+    let (_, last_variant) = &generated[3];
     assert_eq!(
-        generated[3].1,
+        *last_variant,
         "raft a: 8 nodes, reads log\nring b: 8 nodes, 3 replicas\nexpect nodes = 3\n"
     );
 }

@@ -5,6 +5,7 @@ use super::*;
 #[test]
 fn last_voter_leave_is_rejected_once() {
     let session = run_to_end("raft 1 node\nend 5s\nat 2s leave n1\n");
+    // `lanes` holds the timeline's markers, grouped by kind.
     let markers = session.lanes().protocol_events;
     let messages: Vec<_> =
         markers.iter().filter(|marker| marker.text.contains("leave no voters")).collect();
@@ -22,6 +23,8 @@ fn each_invalid_command_is_rejected() {
 
 #[test]
 fn fixed_membership_labs_warn_on_join_and_leave() {
+    // Quorum and ID clusters have fixed membership. A node name without a cluster prefix addresses
+    // all clusters, and causes no warning if one of them can change.
     for (text, expect_warning) in [
         ("quorum 3 nodes\nat 1s leave n2\n", true),
         ("quorum q: 3 nodes\nring r: 3 nodes\nat 1s leave r.n2\n", false),

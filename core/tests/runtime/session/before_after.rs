@@ -1,3 +1,5 @@
+//! `Session::before_after(from, split)`: each cluster's statistics on both sides of `split`.
+
 use shardlab::LABS;
 use shardlab::session::{PeriodStats, Session, Time};
 
@@ -9,11 +11,13 @@ traffic  c: 200/s, 50% get 50% put, 4 clients
 at 3s    slow n1 n2 n3 20x
 ";
 
+/// Runs the scenario to its end and builds the time series that `before_after` reads.
 fn run_with_series(text: &str) -> Session {
+    const EVENTS_PER_CALL: u32 = 100_000;
     let mut session = Session::open(LABS, text);
     assert!(session.diagnostics().is_empty(), "{:?}", session.diagnostics());
-    while !session.compute(100_000) {}
-    while !session.update_time_series(100_000) {}
+    while !session.compute(EVENTS_PER_CALL) {}
+    while !session.update_time_series(EVENTS_PER_CALL) {}
     session
 }
 
@@ -46,7 +50,7 @@ fn warm_up_can_be_excluded() {
         session.before_after(Time(start_micros), Time(3_000_000))[0]
             .before
             .percentiles
-            .map_or(0, |it| it[1].0)
+            .map_or(0, |[_p50, p99, _p999]| p99.0)
     };
     assert!(p99(1_500_000) > 0 && p99(1_500_000) * 2 < p99(0));
 }
@@ -55,6 +59,6 @@ fn warm_up_can_be_excluded() {
 fn slowdown_shows_after_split_point() {
     let periods = &run_with_series(SCENARIO).before_after(Time::ZERO, Time(3_000_000))[0];
     let median =
-        |period: &PeriodStats| period.percentiles.map_or(0, |percentiles| percentiles[0].0);
+        |period: &PeriodStats| period.percentiles.map_or(0, |[p50, ..]| p50.0);
     assert!(median(&periods.after) > median(&periods.before) * 3, "{periods:?}");
 }

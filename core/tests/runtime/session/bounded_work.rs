@@ -1,5 +1,9 @@
 //! On expensive scenarios, each `compute` call does bounded work (counted, not timed), and
 //! incremental execution matches eager execution.
+//!
+//! A session holds two simulation instances: the *frontier* is the furthest simulated state, and
+//! the *view* is the state at the displayed time. A long seek proceeds in *slices* of bounded work.
+//! A `place` statement declares a placement analysis, which only assigns keys to nodes.
 
 use shardlab::LABS;
 use shardlab::session::*;
@@ -28,7 +32,7 @@ const EXPENSIVE_SCENARIOS: [&str; 9] = [
 const WORK_PER_EVENT: u64 = 64;
 /// The work budget of one seek slice, plus the amount by which a slice may overrun it.
 const MAX_WORK_PER_SLICE: u64 = 4_000_000 + 500_000;
-/// 400 events, plus one slice each for the frontier (the furthest simulated state) and the view.
+/// The limit for `compute(400)`: 400 events, plus one slice each for the frontier and the view.
 const MAX_WORK_PER_CALL: u64 = 400 * WORK_PER_EVENT + 2 * MAX_WORK_PER_SLICE;
 
 fn work_done(session: &Session) -> u64 {
@@ -43,7 +47,7 @@ fn compute_does_bounded_work_per_call() {
         assert!(incremental.diagnostics().is_empty(), "{text}{:?}", incremental.diagnostics());
         assert!(incremental.startup_progress().is_some(), "startup should be incremental: {text}");
         assert_eq!(work_done(&incremental), 0);
-        // The UI may query the session at any time.
+        // The UI may query the session at any time. These arbitrary queries must not panic.
         let _ = (
             incremental.snapshot(),
             incremental.lanes(),
@@ -74,7 +78,7 @@ fn compute_does_bounded_work_per_call() {
                 break;
             }
         }
-        assert!(max_work <= MAX_WORK_PER_CALL, "{max_work} steps in one call: {text}");
+        assert!(max_work <= MAX_WORK_PER_CALL, "{max_work} work units in one call: {text}");
         assert!(calls > 20, "{calls} calls: {text}");
         assert_eq!(incremental.now(), Time(1_500_000));
         let mut eager = Session::open(LABS, text);

@@ -1,4 +1,7 @@
 //! Durability checks, including on disks that acknowledge writes before syncing them.
+//!
+//! `disk lie 100ms` fakes syncs: a write becomes durable only 100 ms after it is acknowledged.
+//! A verdict is *untested* if the run never exercised its invariant.
 
 use super::*;
 

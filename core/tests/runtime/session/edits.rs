@@ -1,4 +1,8 @@
 //! Editing a scenario mid-run must be equivalent to running the new text from the start.
+//!
+//! A session holds two instances of the simulation, and both must match: the *view* at the playback
+//! position and the *frontier*, the furthest state computed. `compute(n)` advances the frontier by
+//! about `n` events and returns true at the end. `lanes` holds what the UI's timeline shows.
 
 use shardlab::LABS;
 use shardlab::base::Rng;
@@ -6,12 +10,13 @@ use shardlab::scenario;
 use shardlab::session::script::Script;
 use shardlab::session::*;
 
-/// The first this many `LINE_TEMPLATES` are timed or triggered statements.
+/// Number of leading `LINE_TEMPLATES` that are timed or triggered statements.
 const TIMED_TEMPLATE_COUNT: u64 = 19;
 /// Lines of a random scenario that precede its first timed statement.
 const HEADER_LINES: usize = 6;
 
 /// `{t}` is a random time, `{d}` a random delay and `{n}` a number from 1 to 3.
+/// A `when` trigger with `again` fires on every matching event; `nemesis` injects random faults.
 const LINE_TEMPLATES: [&str; 26] = [
     "at {t} crash n{n}",
     "at {t} restart n{n}",
@@ -27,7 +32,7 @@ const LINE_TEMPLATES: [&str; 26] = [
     "every 700ms from {t} until {t} c8: get \"user:{n}\"",
     "when n{n} crashed caption \"down {n}\"",
     "when crashed again caption \"node crashed\"\nafter {d} restart n{n}",
-    "when n{n} crashed\tsay \"first\"\nafter {d} caption \"second\"\nafter {d} caption \"third\"",
+    "when n{n} crashed caption \"first\"\nafter {d} caption \"second\"\nafter {d} caption \"third\"",
     "when restarted again caption \"node restarted\"\nafter {d} caption \"still up\"",
     "when paused again caption \"node paused\"\nafter {d} resume n{n}",
     "when n{n} restarted c7: put \"user:{n}\" 7",
@@ -47,7 +52,7 @@ fn random_line(rng: &mut Rng) -> String {
         0 => rng.below(LINE_TEMPLATES.len() as u64),
         _ => rng.below(TIMED_TEMPLATE_COUNT),
     };
-    let mut text = String::from(LINE_TEMPLATES[index as usize]).replace('\t', " ");
+    let mut text = String::from(LINE_TEMPLATES[index as usize]);
     while let Some((before, rest)) = text.split_once('{') {
         let replacement = match rest.as_bytes().first() {
             Some(b't') => format!("{}ms", rng.between(1, 48) * 100 + rng.below(2) * 37),
@@ -130,6 +135,7 @@ fn random_edits_match_fresh_runs() {
         let mut session = Session::open(LABS, &lines.join("\n"));
         for _ in 0..2 {
             session.seek(Time(rng.below(5_000_000)));
+            // In half of the cases, the run is fully computed before the edit.
             if rng.bernoulli(500_000) {
                 while !session.compute(2_000) {}
             }

@@ -1,3 +1,9 @@
+//! Linearizability checking of a session's client histories.
+//!
+//! `Session::history` takes a cluster index, an optional key, and whether to keep only the
+//! counterexample. It returns one timeline *bar* per operation; `?` marks an unknown outcome.
+//! An incremental session spreads the check over several `compute` calls after the run has ended.
+
 use shardlab::LABS;
 use shardlab::session::{Session, Time};
 
@@ -62,6 +68,8 @@ fn partially_visible_batch_is_reported() {
 
 #[test]
 fn only_clusters_with_clients_have_histories() {
+    // Clusters that hold keys are numbered first: `p` (key placement only) is 0, `r` is 1 and `i`
+    // (ID generators) is 2.
     let session = run_to_end(
         "seed 3\nids i: ulid, 2 nodes\nplace p: ring, 3 nodes\nraft r: 3 nodes\nend 3s\n\
          at 1s r.c1: put x 1\nexpect linearizable(r)\n",

@@ -52,6 +52,7 @@ fn invariants_hold_when_nemesis_targets_leader() {
                 text(target_option)
             );
             let metrics = session.final_metrics();
+            // Metric values are in millionths.
             metrics.iter().find(|it| it.name == "elections").map_or(0, |it| it.value / 1_000_000)
         };
         baseline_elections += count_elections("");
@@ -80,6 +81,7 @@ fn client_finds_fully_replaced_group() {
 
 #[test]
 fn lost_log_violates_leader_completeness_in_same_term() {
+    // With `disk lie`, writes become durable only this long after they are acknowledged.
     for durability_lag in ["1s", "2s"] {
         let session = run_to_end(&format!(
             "raft 3 nodes\ndisk lie {durability_lag}\nat 1s c1: put x 1\nat 1200ms crash n1 n2 n3\n\

@@ -1,4 +1,17 @@
 //! Regression tests for metric definitions.
+//!
+//! In the scenarios, `place <strategy>` declares a placement analysis, which assigns keys to nodes
+//! without simulating them; `ring` and `list` declare simulated clusters. In a key pattern, `{n}`
+//! is the key's number, `{n6}` pads it to six digits, and `{r}` is four random hex digits.
+//!
+//! - `balance`: keys on the fullest node divided by the mean.
+//! - `load-cv`: coefficient of variation of keys per node.
+//! - `moved`, `expected-moved`: the actual and the theoretical share of keys that change owner.
+//! - `fan-out`: mean number of nodes per range query.
+//! - `hottest`: share of rows that have the most frequent key.
+//! - `leaves-touched`: index leaf pages touched per window of 1,000 inserts.
+//!
+//! A *badge* is a fault label drawn at a node. `node message 3ms` sets its cost per message.
 
 use super::pitfalls::verdicts;
 use super::run_to_end;
@@ -132,6 +145,7 @@ fn latency_series_excludes_failures() {
     let mut session = Session::open(LABS, text);
     while !session.compute(10_000) {}
     let values = session.series("latency(a)").map(|it| it.values).unwrap_or_default();
+    // The series has 240 buckets, so this keeps the second half of the run.
     let latencies_after_crash: Vec<f64> =
         values.into_iter().skip(120).filter(|it| *it > 0.0).collect();
     assert!(latencies_after_crash.len() > 50, "{latencies_after_crash:?}");
@@ -264,7 +278,8 @@ fn crashed_replica_shows_disk_contents() {
     let mut session = run_to_end("end 3s\nraft 3 nodes\nat 1s c1: put x 1\nat 2s crash n1\n");
     session.seek(session.end());
     let state = session.snapshot().nodes.swap_remove(0).state;
-    assert!(state[0].1.ends_with(" entries") && !state[0].1.starts_with('0'), "{state:?}");
+    let (_label, disk_summary) = &state[0];
+    assert!(disk_summary.ends_with(" entries") && !disk_summary.starts_with('0'), "{state:?}");
 }
 
 #[test]
@@ -378,6 +393,7 @@ fn leader_alias_works_with_multiple_groups() {
             "{store}"
         );
         session.seek(Time(1_499_000));
+        // `view` is the simulation at the time that was just sought.
         let world = &session.view().world;
         let leader_term = |node: u32| {
             world.machine(shardlab::base::NodeId(node)).and_then(|process| process.leader_term())

@@ -1,4 +1,7 @@
 //! Tests of `Session`: seeking, editing, metrics and verdicts.
+//!
+//! `compute(n)` simulates about `n` more events and returns true when the run is complete. The
+//! *cursor* is the displayed time, which `seek` moves. Times are in microseconds.
 
 use shardlab::LABS;
 use shardlab::base::Role;
@@ -52,7 +55,7 @@ fn run_to_end(text: &str) -> Session {
     session
 }
 
-/// The UI state at the cursor, excluding the revision.
+/// The UI state at the cursor.
 fn visible_state(session: &Session) -> (Snapshot, Vec<MetricView>) {
     (session.snapshot(), session.metrics())
 }
@@ -112,11 +115,11 @@ fn step_back_undoes_step() {
         session.step_event();
         states.push(visible_state(&session));
     }
-    for expected in states.iter().rev().skip(1).take(4) {
+    for (expected, _) in states.iter().rev().skip(1).take(4) {
         session.step_back();
         let (snapshot, _) = visible_state(&session);
-        assert_eq!(snapshot.nodes, expected.0.nodes);
-        assert_eq!(snapshot.in_flight.len(), expected.0.in_flight.len());
+        assert_eq!(snapshot.nodes, expected.nodes);
+        assert_eq!(snapshot.in_flight.len(), expected.in_flight.len());
     }
     let before = session.now();
     session.step_message();
@@ -132,6 +135,7 @@ fn causal_chains_are_time_ordered() {
         longest = longest.max(chain.len());
         assert_eq!(chain.last().map(|event| event.seq), Some(seq));
         assert!(chain.windows(2).all(|pair| pair[0].at <= pair[1].at));
+        // Only a very long chain is cut off before its root cause.
         assert!(chain[0].cause.is_none() || chain.len() > 100);
     }
     assert!(longest > 5);
@@ -233,6 +237,8 @@ fn edge_case_scenarios_do_not_panic() {
     }
 }
 
+/// `place` assigns keys to nodes without simulating them. `open` does that work at once, and
+/// `open_incremental` spreads it over calls to `compute`.
 #[test]
 fn incremental_analysis_matches_eager() {
     let text = "place a: jump, 4 nodes\nplace b: ring, 4 nodes\nload a: 60000 keys \"{n}\"\n\
@@ -321,7 +327,8 @@ fn placement_matches_shard_key_estimate() {
         table.push_str(&format!("{row},acme{tenant}\n"));
     }
     let mut sample = shard_key::TableSample::new(table.as_bytes());
-    sample.read(table.as_bytes(), true);
+    let is_last_chunk = true;
+    sample.read(table.as_bytes(), is_last_chunk);
     let requirements = shard_key::ShardingRequirements {
         nodes: 8,
         target_nodes: 9,

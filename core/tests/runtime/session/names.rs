@@ -1,4 +1,6 @@
 //! Name resolution for nodes, groups, racks and regions, including nodes that join later.
+//!
+//! Two scenarios are shown to be equivalent by comparing the hashes of their traces.
 
 use super::*;
 use shardlab::LABS;
@@ -44,7 +46,7 @@ fn region_expands_in_node_lists() {
         let names: Vec<String> = session.snapshot().nodes.into_iter().map(|n| n.name).collect();
         assert!(names.iter().any(|name| name == "n5") && names.iter().all(|name| name != "us"));
     }
-    // Names also resolve in placement analyses, which have no simulated nodes.
+    // Names also resolve under `place`, which computes key placement without simulating nodes.
     let analysis_hash = |command: &str| {
         let text =
             format!("place modulo, 4 nodes\nload 500 keys\n{regions}end 2s\nat 1s {command}\n");
@@ -83,8 +85,10 @@ fn network_faults_apply_to_later_nodes() {
         ));
         assert!(session.diagnostics().is_empty(), "{network}: {:?}", session.diagnostics());
         session.seek(Time(4_000_000));
+        // `view()` is the simulation at the time just sought.
         let (nodes, net) = (&session.view().nodes, session.view().world.network());
-        let id = |name: &str| nodes.find(0, name).expect(name);
+        let cluster_index = 0;
+        let id = |name: &str| nodes.find(cluster_index, name).expect(name);
         let actual = ["n1", "n4", "c2", "c1"].map(|from| {
             let (from, to) = (id(from), id("n3"));
             (net.is_partitioned(from, to), net.profile(from, to).slowdown_percent)
@@ -104,6 +108,7 @@ fn node_joining_partitioned_region_is_partitioned() {
 
 #[test]
 fn initial_clock_settings_apply_to_later_nodes() {
+    // Under last write wins, c1's fast clock makes its earlier write hide that of c2.
     let text = "end 3s\nquorum 3 nodes, 3 replicas, lww\nclock c1 skew 10s\nat 1s c1: put x 1\n\
                 at 2s c2: put x 2\nat 2500ms c2: get x\nexpect quorum-intersection\n";
     let holds = |text: &str| run_to_end(text).verdicts()[0].holds;
@@ -114,7 +119,7 @@ fn initial_clock_settings_apply_to_later_nodes() {
         session.seek(session.end());
         session.snapshot().nodes.iter().find(|node| node.name == name).map(|node| node.clock_error)
     };
-    // Drift accumulates from the time the node joins.
+    // Drift accumulates from the time the node joins: 10% of 2 s, in microseconds.
     let ring = "end 3s\nring 3 nodes\nclock n4 drift 10%\nat 1s join n4\n";
     assert_eq!(clock_error(ring, "n4"), Some(200_000));
     assert_eq!(clock_error(ring, "n1"), Some(0));

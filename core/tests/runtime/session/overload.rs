@@ -1,4 +1,7 @@
 //! Every lab counts and traces the operations that overloaded clients shed.
+//!
+//! A client *sheds* an operation by dropping it without sending it. The metric `available` is the
+//! fraction of operations that succeed, in millionths.
 
 use super::METRIC_SCALE;
 use shardlab::LABS;
@@ -29,8 +32,8 @@ fn shed_operations_reduce_availability() {
     for store in ["ring 3 nodes, 2 replicas", "raft 3 nodes", "quorum 3 nodes, 3 replicas"] {
         let (light, heavy) =
             (run_to_end(&outage_scenario(store, 10)), run_to_end(&outage_scenario(store, 900)));
-        // Under light load only sequential clients shed operations, whose deadlines expire in the
-        // queue.
+        // A Raft client sends one operation at a time, so even under light load it sheds those
+        // whose deadlines expire in its queue.
         let is_sequential = store.starts_with("raft");
         assert_eq!(metric_value(&light, "shed-operations").is_some(), is_sequential, "{store}");
         let traced = heavy.events(0, u32::MAX);
@@ -81,6 +84,7 @@ fn unanswered_operations_reduce_availability() {
             "seed 1\n{store}\ntraffic c: 100/s, keys uniform of 9\nat 5s crash n1 n2 n3\nend 10s\n"
         );
         let available = metric_value(&run_to_end(&text), "available").unwrap_or(0);
+        // About half, because the cluster is down for the second half of the run.
         assert!((480_000..650_000).contains(&available), "{store}: {available}");
     }
 }

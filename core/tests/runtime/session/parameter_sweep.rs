@@ -1,3 +1,5 @@
+//! Sweeps run a scenario once for each value of its `vary` statement, or once for each seed.
+
 use super::METRIC_SCALE;
 use shardlab::LABS;
 use shardlab::session::Session;
@@ -12,14 +14,17 @@ traffic  c: 100/s, 100% put
 vary     rate 50/s 200/s
 ";
 
+const EVENTS_PER_STEP: u32 = 500;
+
 fn run_sweep(mut sweep: ParameterSweep) -> Vec<SweepPoint> {
     let mut runs = Vec::new();
     while !sweep.is_done() {
-        runs.extend(sweep.step(500));
+        runs.extend(sweep.step(EVENTS_PER_STEP));
     }
     runs
 }
 
+/// The metric's value in whole units, or -1 if the run has no such metric.
 fn metric_value(run: &SweepPoint, name: &str) -> i64 {
     run.metrics
         .iter()
@@ -30,6 +35,7 @@ fn metric_value(run: &SweepPoint, name: &str) -> i64 {
 #[test]
 fn sweep_runs_once_per_value() {
     let runs = run_sweep(ParameterSweep::new(LABS, SCENARIO));
+    // `amount` is the numeric value of the varied parameter, here the request rate.
     assert_eq!(runs.iter().map(|it| it.amount).collect::<Vec<_>>(), [Some(50.0), Some(200.0)]);
     let operations = |index: usize| metric_value(&runs[index], "operations");
     assert!(operations(0) > 100 && operations(1) > 3 * operations(0));
@@ -37,6 +43,7 @@ fn sweep_runs_once_per_value() {
 
 #[test]
 fn every_variant_loads_attached_file() {
+    // `place` computes where keys would be stored; the metric `keys` counts the loaded keys.
     let text = "place ring, 4 nodes\nload file \"t.csv\" column \"id\"\nvary nodes 2 4\n";
     let mut files = Files::new();
     files.insert("t.csv".into(), b"id\na\nb\nc\n"[..].into());
@@ -52,6 +59,7 @@ fn first_seed_matches_original_scenario() {
     let runs = run_sweep(ParameterSweep::seeds(LABS, SCENARIO, 3));
     assert_eq!(runs.len(), 3);
     let mut session = Session::open(LABS, SCENARIO);
+    // Simulate 10,000 events at a time until the run ends.
     while !session.compute(10_000) {}
     assert_eq!(runs[0].metrics, session.final_metrics());
 }

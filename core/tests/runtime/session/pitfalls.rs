@@ -1,4 +1,7 @@
 //! Pitfalls for first-time scenario authors.
+//!
+//! A verdict is the result of one `expect` line. It is *untested*, and does not hold, if the run
+//! never exercised its invariant or metric. `lanes().faults` lists the timeline's fault markers.
 
 use super::run_to_end;
 use shardlab::LABS;
@@ -61,8 +64,8 @@ fn linearizability_needs_one_completed_operation() {
     );
     let holds: Vec<_> =
         actual.iter().map(|verdict| (verdict.holds, verdict.is_untested())).collect();
-    let failed = (Some(false), false);
-    assert_eq!(holds[1..], [(Some(false), true), failed], "{actual:?}");
+    let (untested, failed) = ((Some(false), true), (Some(false), false));
+    assert_eq!(holds[1..], [untested, failed], "{actual:?}");
 }
 
 #[test]
@@ -92,6 +95,7 @@ fn clock_settings_apply_when_node_appears() {
 
 #[test]
 fn leave_survives_controller_outage() {
+    // The metric `leaves` counts nodes that have left, and `lost` counts lost keys.
     let text = "ring 3 nodes\nload 60 keys\nend 14s\nat 1s crash controller n2\nat 2s leave n2\n\
                 at 4s restart controller\nat 8s restart n2\nexpect leaves = 1\nexpect lost = 0\n";
     assert_eq!(
@@ -106,6 +110,8 @@ fn leave_survives_controller_outage() {
 
 #[test]
 fn near_miss_is_not_rounded_to_bound() {
+    // The metric is close to 2 but not equal. Its display may be rounded only where that does not
+    // contradict the verdict.
     let text = "seed 1\nend 1s\nnetwork latency 1ms\nring a: 1 nodes\n\
                 traffic c: 20000/s, 100% get, keys uniform of 5, 4 clients\n";
     let expectations = "expect messages per read = 2\nexpect messages per read < 2.1\n\
@@ -154,6 +160,7 @@ fn partition_markers_name_future_nodes() {
 
 #[test]
 fn duplicate_option_is_an_error() {
+    // Mutually exclusive options, such as `honest` and `lie`, also count as duplicates.
     for (line, span_text) in [
         ("disk depth 2, depth 3", "depth"),
         ("disk n1 honest, lie 2s", "lie"),

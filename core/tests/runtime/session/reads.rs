@@ -11,6 +11,7 @@ fn run_to_end(text: &str) -> Session {
     session
 }
 
+/// A metric in millionths of its unit (microseconds for durations), or -1 if it is absent.
 fn metric_value(session: &Session, name: &str) -> i64 {
     let metrics = session.final_metrics();
     metrics.iter().find(|metric| metric.name == name).map_or(-1, |metric| metric.value)
@@ -111,6 +112,7 @@ fn staleness_counts_from_first_overwrite() {
         response_times("wrote x").get(1).copied().expect("overwrite should be acknowledged");
     let age_micros = 2_500_000 - overwritten_at.0 as i64;
     let max_staleness = metric_value(&session, "staleness-max");
+    // The tolerance of 1/30 covers the histogram's 3% error.
     assert!(
         (max_staleness - age_micros).abs() * 30 < age_micros,
         "staleness {max_staleness}, expected {age_micros}"
@@ -201,6 +203,7 @@ fn absent_read_concurrent_with_delete_is_fresh() {
     }
 }
 
+/// `null` usually denotes an absent value, but `append` treats it as a string.
 #[test]
 fn appended_null_is_text() {
     for lines in [

@@ -1,4 +1,8 @@
 //! Scans and YCSB workloads on every store that accepts `traffic`.
+//!
+//! In scenario text, `traffic` generates client requests and `nemesis` injects random faults.
+//! `expect fresh` requires that no read misses a write acknowledged before the read began.
+//! `scan k 40` reads up to 40 keys, starting at `k`.
 
 use shardlab::LABS;
 use shardlab::base::Rng;
@@ -124,6 +128,7 @@ fn every_store_runs_all_ycsb_workloads() {
                     OpKind::Scan(_) => 2,
                     _ => 1,
                 }] += 1;
+                // Workloads D and E only insert new keys; the others update the 200 loaded ones.
                 let is_new =
                     invocation.key.text()[1..].parse::<u32>().is_ok_and(|number| number >= 200);
                 assert!(

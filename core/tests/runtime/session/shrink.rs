@@ -1,4 +1,15 @@
 //! Shrinking removes irrelevant statements while preserving the original failure.
+//!
+//! `Shrinker::step` returns true when done. The `caption` statements only show text, so they give
+//! the shrinker something to remove. An invariant is untested if the run never exercised it.
+//!
+//! The expectations use these metrics and invariants:
+//! - `unavailable-now`: the number of keys that no running node holds.
+//! - `refused`: the number of rejected ID requests, here because the clock went backwards.
+//! - `idle`: the time since the last Raft commit.
+//! - `durable`: no acknowledged write is lost.
+//! - `fresh`: no read misses an earlier acknowledged write.
+//! - `agreement`: all of Raft's safety invariants hold.
 
 use shardlab::LABS;
 use shardlab::session::Session;
@@ -146,6 +157,7 @@ fn partial_outage_does_not_become_total() {
 expect always unavailable-now = 0\n",
         "always unavailable-now = 0",
     );
+    // The ring shrinks from 5 nodes, but keeps some that survive the crash.
     assert!(session.text().contains("ring 3 nodes"), "{}", session.text());
 }
 
@@ -155,6 +167,7 @@ fn preserves_which_invariant_is_violated() {
 traffic c: 200/s, 100% put, keys uniform of 5, 5 clients\nat 2s caption \"soon\"\nat 3s wipe n1\nat 4s restart n1
 expect agreement\nexpect durable\n";
     let before = run(Session::open(LABS, text));
+    // The violated parts of expectation 0, `agreement`, at the furthest point simulated.
     let violated = |session: &Session| {
         let frontier = session.timeline().frontier();
         frontier.checker.violated_conjuncts(&session.metric_source(frontier), 0)

@@ -1,3 +1,6 @@
+//! When minimizing a failing scenario, the shrinker must remove a recovery statement, such as
+//! `restart`, together with the faults that it undoes. This tests how they are paired.
+
 use shardlab::LABS;
 use shardlab::scenario::parse;
 use shardlab::session::shrink::recovery::recoveries;
@@ -15,11 +18,13 @@ fn recoveries_are_paired_with_faults() {
         ("at 1s crash n1\nat 2s restart n1\nat 3s restart n1\n", &[(5, &[4])]),
         ("at 1s pause n1\nat 2s crash n2\nat 3s resume n1\n", &[(6, &[4])]),
         ("at 1s partition n1\nat 2s partition n2 -> n3\nat 3s heal\n", &[(6, &[4, 5])]),
+        // `lose` sets the rate of message loss.
         ("at 1s lose 9%\nat 2s lose 0%\n", &[(5, &[4])]),
         ("at 1s lose 9%\nat 2s reorder 0%\n", &[]),
         ("at 1s lose n1 9%\nat 2s lose 0%\n", &[(5, &[4])]),
         ("at 1s lose 9%\nat 2s lose n1 0%\nat 3s lose 0%\n", &[(5, &[4]), (6, &[4])]),
         ("at 1s slow n1 5x\nat 2s slow n1 9x\nat 3s slow n1 1x\n", &[(6, &[4, 5])]),
+        // `lie` makes fsync return before the data is durable; `honest` undoes that.
         ("at 1s disk n1 lie 9ms\nat 2s disk n1 honest\n", &[(5, &[4])]),
         ("at 1s disk n3 full\nat 2s disk n3 size 1MB\nat 2s restart n3\n", &[(5, &[4]), (6, &[4])]),
         ("at 1s node n1 slow 9x\nat 2s node n1 slow none\n", &[(5, &[4])]),

@@ -1,3 +1,5 @@
+//! Tests of the chart data: latency, per-node load and fault intervals.
+
 use super::METRIC_SCALE;
 use shardlab::LABS;
 use shardlab::metric::peaks::CHART_BUCKETS;
@@ -31,7 +33,7 @@ fn charts_agree_with_metrics() {
     let views = session.latencies();
     assert_eq!(views.len(), 2);
     for view in views {
-        let completed = view.cdf.last().map_or(0, |step| step.1);
+        let completed = view.cdf.last().map_or(0, |(_, count)| *count);
         let failed: u64 = view.failed.iter().map(|count| u64::from(*count)).sum();
         let name = &view.name;
         assert!(completed > 500);
@@ -39,7 +41,8 @@ fn charts_agree_with_metrics() {
             (completed + failed) as i64 * METRIC_SCALE,
             metric_value(format!("operations({name})"))
         );
-        let p99 = view.cdf.iter().find(|step| step.1 * 1_000 >= completed * 990).map(|step| step.0);
+        let p99_point = view.cdf.iter().find(|(_, count)| *count * 1_000 >= completed * 990);
+        let p99 = p99_point.map(|(latency, _)| *latency);
         // Duration metrics are in millionths of a second.
         assert_eq!(p99.map(|it| it.0 as i64), Some(metric_value(format!("p99({name})"))));
     }
@@ -54,6 +57,7 @@ fn final_stall_is_charted_and_matches_availability() {
     assert_eq!((lengths, view.completed.last()), ([CHART_BUCKETS as usize; 3], Some(&0)));
     let sum = |counts: &[u32]| counts.iter().map(|it| u64::from(*it)).sum::<u64>();
     let (completed, final_metrics) = (sum(&view.completed), session.final_metrics());
+    // Overdue operations are pending past their timeout, or queued behind one that is.
     let expected_availability =
         completed * 1_000_000 / (completed + sum(&view.failed) + view.overdue);
     let available = final_metrics.iter().find(|it| it.name == "available").map_or(0, |it| it.value);
@@ -91,6 +95,8 @@ fn series_are_independent_of_edits_and_step_size() {
     assert_eq!(session.loads(), run_with_series(&fault_free, 1_000).loads());
 }
 
+/// A scenario is a comparison if its point is to compare metrics, rather than to walk through
+/// events with captions. `transfers` declares a cluster of the atomic commit lab.
 #[test]
 fn narrated_scenario_is_not_a_comparison() {
     let is_comparison = |text: &str| Session::open(LABS, text).is_comparison();
@@ -120,7 +126,7 @@ traffic  c: 300/s, 50% get 50% put, 4 clients
     let cells = || loads[0].nodes.iter().flat_map(|(_, cells)| cells);
     let completed: u64 = cells().map(|cell| u64::from(cell.completed)).sum();
     let total_latency: u64 = cells().map(|cell| cell.total_latency.0).sum();
-    let cdf_total = session.latencies()[0].cdf.last().map_or(0, |step| step.1);
+    let cdf_total = session.latencies()[0].cdf.last().map_or(0, |(_, count)| *count);
     assert!(completed > 500);
     assert_eq!(completed, cdf_total);
     assert!(
@@ -142,13 +148,14 @@ traffic  c: 300/s, 50% get 50% put, 4 clients
         without_message_cost.loads()[0]
             .nodes
             .iter()
-            .flat_map(|it| &it.1)
+            .flat_map(|(_, cells)| cells)
             .all(|cell| cell.peak_queue_len == 0)
     );
 }
 
 #[test]
 fn fault_period_lasts_until_recovery() {
+    // Returns each interval's start and end in seconds; the end is `None` while it lasts.
     let fault_periods = |lines: &str| {
         let session = run_with_series(&format!("end 5s\nring 3 nodes\n{lines}\n"), 1_000);
         assert_eq!(session.diagnostics(), [], "{lines}");

@@ -1,3 +1,8 @@
+//! Tests of checkpoints, the saved simulation states from which a seek replays.
+//!
+//! `Run::progress` measures a state's position in the run, in events. `Session::view` is the state
+//! at the playback position.
+
 use shardlab::LABS;
 use shardlab::base::Time;
 use shardlab::session::Session;
@@ -9,6 +14,7 @@ use shardlab::session::timeline::{MAX_CHECKPOINTS, MAX_DENSE_CHECKPOINTS};
 fn checkpoints_are_even_and_denser_for_costly_events() {
     for (text, max_checkpoints) in [
         ("ring 4 nodes\ntraffic c: 2000/s\nend 30s\n", MAX_CHECKPOINTS),
+        // The sharded store's events are costly to replay, so it gets more checkpoints.
         ("shards 3 machines\ntraffic c: 1000/s, 20 clients\nend 22s\n", MAX_DENSE_CHECKPOINTS),
     ] {
         let session = run_events(LABS, text, u32::MAX);

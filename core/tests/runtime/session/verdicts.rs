@@ -1,4 +1,11 @@
-//! Verdicts of expectations.
+//! Verdicts: the results of a scenario's `expect` lines.
+//!
+//! `holds` is `None` while a verdict is undecided, and `evidence` lists the trace events behind it.
+//! An invariant is *untested* if the run never exercised it. The basis is `Missing` if the cluster
+//! has no such invariant or metric. `Session::lanes` returns the rows of the UI's timeline.
+//!
+//! `SCENARIO` is a hash ring that one node joins. `fresh` requires that reads see acknowledged
+//! writes, and `unavailable-now` counts the keys that no running node holds.
 
 use super::*;
 
@@ -34,10 +41,11 @@ expect linearizable\nexpect p99(b) > 0\n";
     let truncated = session.truncated().expect("run should hit the event limit");
     assert!(truncated.at < Time(1_000_000) && truncated.events >= 1_000_000, "{truncated:?}");
     assert_eq!(session.end(), truncated.at);
-    // Truncation does not change the timeline's bucket width.
+    // The timeline still divides the planned 10 s into 240 buckets.
     assert_eq!(session.lanes().bucket_width, Duration(10_000_000_u64.div_ceil(240)));
     let verdicts = session.verdicts();
     let holds: Vec<_> = verdicts.iter().map(|verdict| verdict.holds).collect();
+    // Only the satisfied `sometimes` and the violated `always` are decided before the run ends.
     assert_eq!(holds, [None, None, None, Some(true), Some(false), None, None]);
     for verdict in verdicts.iter().filter(|verdict| verdict.holds.is_none()) {
         assert!(verdict.reason.contains("truncated at"), "{verdict:?}");
@@ -58,6 +66,7 @@ fn scenario_with_errors_does_not_hold() {
 fn unsupported_invariant_is_reported_missing() {
     let kinds =
         ["ring 3 nodes", "raft 3 nodes", "place a: jump, 4 nodes", "ids ulid, 2 nodes, 50/s each"];
+    // Each array says which of `kinds` support the invariant.
     for (invariant, supported) in [
         ("unique", [false, false, false, true]),
         ("replicated", [true, true, false, false]),
@@ -93,7 +102,7 @@ fn unsupported_invariant_is_reported_missing() {
 fn unsupported_metric_is_not_zero() {
     for (kind, unsupported) in [
         ("ring 3 nodes", ["collisions", "elections", "fan-out"]),
-        ("raft 3 nodes", ["splits", "joins", "heirs"]),
+        ("raft 3 nodes", ["splits", "joins", "receiving-nodes"]),
         ("place a: jump, 4 nodes", ["collisions", "elections", "p99"]),
         ("ids ulid, 2 nodes, 50/s each", ["lost", "failed", "elections"]),
     ] {

@@ -1,4 +1,4 @@
-//! View models and editor suggestions.
+//! View models, editor suggestions and resource metrics of a session.
 
 use super::*;
 use shardlab::LABS;
@@ -16,6 +16,7 @@ fn partition_markers_name_both_sides() {
 
 #[test]
 fn fault_badges_appear_and_clear() {
+    // `lie 40ms` makes fsync return 40 ms before the data is durable.
     let text = "seed 3\nend 6s\nraft 3 nodes\nload 20 keys \"k:{n}\", values 1kB
 traffic c: 50/s, 100% put, values 1kB\ndisk n2 size 30kB\ndisk n3 lie 40ms
 at 1s node n3 slow 10x\nat 3s node n3 slow none\nat 3s disk n3 lie none\nat 4s disk n2 size none\nat 4s restart n2\n";
@@ -67,7 +68,7 @@ fn action_at_end_extends_run() {
     assert_eq!(session.diagnostics(), []);
     session.undo();
     assert_eq!(session.text(), text);
-    // Placement analyses apply changes instantly and need no extra time.
+    // `place` only computes key ownership. Changes apply instantly and need no extra time.
     let mut analysis = run_to_end("end 2s\nplace ring, 4 nodes\nload 100 keys\n");
     analysis.seek(analysis.end());
     analysis.insert_statement("join n5");
@@ -127,6 +128,7 @@ fn disks_and_nics_have_separate_queues() {
         session.verdicts()
     };
     let expectations = "expect disk queue > 3\nexpect disk-queue(n1) > 0\nexpect nic queue > 3\n";
+    // `single` disables group commit, so every write queues for its own fsync.
     let throttled =
         verdicts_with("disk sync 40ms, single\nnode n1 n2 n3 nic 20kB/s\n", expectations);
     assert!(throttled.iter().all(|verdict| verdict.holds == Some(true)), "{throttled:?}");
@@ -145,6 +147,7 @@ fn ring_read_costs_two_messages_under_load() {
                 traffic c: 20000/s, 100% get, keys uniform of 5, 4 clients\n";
     let session = run_to_end(text);
     let metrics = session.final_metrics();
+    // Metric values are in millionths.
     let per_read =
         metrics.iter().find(|metric| metric.name == "messages-per-read").map(|it| it.value);
     assert!(

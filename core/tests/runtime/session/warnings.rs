@@ -1,3 +1,7 @@
+//! Run-time warnings about scenario lines that had no effect, failed or never completed.
+//!
+//! Expected line numbers start at 1 and include the `seed` and `end` lines that a test prepends.
+
 use shardlab::LABS;
 use shardlab::session::Session;
 
@@ -28,6 +32,8 @@ fn warns_on_count_compared_with_percentage() {
 
 #[test]
 fn warns_on_statement_without_effect() {
+    // Each statement becomes line 5; `None` expects no warning. Client c9 is idle until 4 s, so
+    // there is no message for `drop`, `duplicate`, `delay` or `edit` to act on.
     for (statement, reason) in [
         ("at 1s drop n1 -> c9", Some("no message was in flight from n1 to c9")),
         ("at 1s duplicate n1 -> c9", Some("no message was in flight")),
@@ -177,7 +183,7 @@ fn warns_on_command_for_down_or_absent_node() {
         ("raft 3 nodes\nat 3s transfer leader to n4\nat 5s join n4", 4, "did not exist yet: n4"),
         ("raft 3 nodes\nat 3s members n1 n2 n4\nat 5s join n4", 4, "did not exist yet: n1 n2 n4"),
         ("raft 3 nodes\nat 3s learner n4\nat 5s campaign n4", 5, "the node is not a voter"),
-        ("raft 3 nodes\nat 3s leave n3\nat 5s transfer leader to n3", 5, "has no vote"),
+        ("raft 3 nodes\nat 3s leave n3\nat 5s transfer leader to n3", 5, "is not a voter"),
         ("raft 3 nodes\nat 3s leave n4\nat 5s join n4", 4, "had not joined yet"),
         ("ring 3 nodes\nat 3s leave n4\nat 5s join n4", 4, "had not joined yet"),
         ("range 3 nodes\nat 3s move k to n4\nat 5s join n4", 4, "n4 had not joined yet"),

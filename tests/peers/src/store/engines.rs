@@ -101,7 +101,7 @@ impl ShardlabStore {
 
     fn execute(&mut self, op: StorageOp) -> StorageResponse {
         let mut out = EngineOutput::default();
-        self.engine.submit(0, op, &mut out);
+        self.engine.submit(/* op_id */ 0, op, &mut out);
         self.handle_output(out);
         loop {
             if let Some(response) = self.response.take() {
@@ -113,6 +113,7 @@ impl ShardlabStore {
 }
 
 impl Store for ShardlabStore {
+    /// Our engines take only a value's length and assign sequence numbers themselves.
     fn put(&mut self, key: u32, _: u32) {
         self.execute(StorageOp::Put { key: key.into(), value_len: VALUE_BYTES as u32 });
     }
@@ -121,6 +122,7 @@ impl Store for ShardlabStore {
         let StorageResponse::Found(found) = self.execute(StorageOp::Get(key.into())) else {
             return None;
         };
+        // Rebuild the value's bytes and decode them, as the other stores must.
         Some(decode_seq(&value(found?.seq)))
     }
 
@@ -197,6 +199,7 @@ impl Redb {
         let database = builder.set_cache_size(CACHE_BYTES as usize).create(dir.join("redb"));
         let mut store =
             Self { database: database.expect("failed to create the file"), sync_writes };
+        // An empty transaction creates the table.
         store.write(|_| {}, Durability::Immediate);
         store
     }
@@ -231,6 +234,7 @@ impl Store for Redb {
     }
 
     fn quiesce(&mut self) {
+        // An empty durable commit flushes all earlier commits.
         self.write(|_| {}, Durability::Immediate);
     }
 }

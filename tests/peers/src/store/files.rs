@@ -1,8 +1,8 @@
 //! Backs our I/O-free storage engines with real files.
 //!
-//! The engines track only a value's sequence number and length; for fairness, full values are
-//! written and read here. Metadata blocks are written at full size but never read, as the files are
-//! not reopened.
+//! The engines track only a value's sequence number and length. For a fair benchmark against redb
+//! and fjall, full values are written and read here. Metadata blocks are written at full size but
+//! never read, as the files are not reopened.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -59,6 +59,7 @@ impl Disk {
     /// Applies changes, coalescing adjacent blocks into one write.
     pub(crate) fn apply(&mut self, changes: Vec<FileChange>) {
         let mut bytes = std::mem::take(&mut self.buffer);
+        // The file and byte offset at which `bytes` will be written.
         let mut buffer_start: Option<(u32, u64)> = None;
         for change in changes {
             match change {
@@ -113,7 +114,7 @@ impl Disk {
         bytes.clear();
     }
 
-    /// Reads consecutive blocks with one system call.
+    /// Reads consecutive blocks with one system call. A missing block reads as `Torn` (unreadable).
     pub(crate) fn read(&mut self, read: &BlockRead) -> Vec<Block> {
         let BlockAddr { file, block } = read.from;
         let Some(block_file) = self.files.get(&file) else {
@@ -141,6 +142,8 @@ fn put_u32(number: u32, bytes: &mut Vec<u8>) {
     bytes.extend_from_slice(&number.to_le_bytes());
 }
 
+/// Writes the entry count and a checksum placeholder (4 bytes each), then each entry's key, value
+/// length (`u32::MAX` for a tombstone), sequence number and value.
 fn encode_entries(entries: &[Entry], bytes: &mut Vec<u8>) {
     put_u32(entries.len() as u32, bytes);
     put_u32(0, bytes);
@@ -218,5 +221,5 @@ fn decode(file: u32, bytes: &[u8]) -> Block {
     let [id, height, low, high, size] = [0, 4, 8, 12, 16].map(|offset| read_u32(bytes, offset));
     let [low, high] = [low, high].map(|key| if key == u32::MAX { u64::MAX } else { key.into() });
     let kind = PageKind::Leaf(decode_entries(&bytes[PAGE_HEADER_BYTES..]));
-    Block::Page(Rc::new(Page { id, height, low, high, size: size, kind }))
+    Block::Page(Rc::new(Page { id, height, low, high, size, kind }))
 }

@@ -66,12 +66,14 @@ pub(crate) fn store() -> bool {
                 median(engine, |it| it.space_amplification),
             );
         }
-        for our_engine in [0, 1] {
+        // Indexes into `ENGINES`.
+        let (our_lsm, our_btree, fjall, redb) = (0, 1, 2, 3);
+        for our_engine in [our_lsm, our_btree] {
             for (name, field) in [
                 ("writes", (|it| it.write_micros) as fn(&EngineStats) -> f64),
                 ("reads", |it| it.read_micros),
             ] {
-                let ratio = median(our_engine, field) / median(2, field).min(median(3, field));
+                let ratio = median(our_engine, field) / median(fjall, field).min(median(redb, field));
                 let label = format!("{} {name} vs the faster peer", ENGINES[our_engine].0);
                 passed &= report_target(&label, &format!("{ratio:.2}"), "at most 2", ratio <= 2.0);
             }
@@ -94,14 +96,14 @@ fn measure(dir: &Path, open: impl FnOnce(&Path) -> Box<dyn engines::Store>) -> E
     let mut store = open(dir);
     let mut newest = vec![None; OPERATIONS as usize];
     let mut rng = Rng::derive(17, 1);
-    let (before, started) = (io_bytes(), cpu_seconds());
+    let ((_, written_before), started) = (io_bytes(), cpu_seconds());
     for seq in 1..=OPERATIONS {
         let key = rng.below(u64::from(OPERATIONS)) as u32;
         store.put(key, seq);
         newest[key as usize] = Some(seq);
     }
     store.quiesce();
-    let (between, write) = (io_bytes(), cpu_seconds() - started);
+    let ((read_before, written_after), write) = (io_bytes(), cpu_seconds() - started);
     let live_bytes = newest.iter().flatten().count() as f64 * ROW_BYTES;
     let space_amplification = size(dir) as f64 / live_bytes;
     let started = cpu_seconds();
@@ -110,13 +112,13 @@ fn measure(dir: &Path, open: impl FnOnce(&Path) -> Box<dyn engines::Store>) -> E
         assert_eq!(store.get(key), newest[key as usize], "a read of key {key}");
     }
     let read = cpu_seconds() - started;
-    let (after, to_micros_per_op) = (io_bytes(), 1e6 / f64::from(OPERATIONS));
+    let ((read_after, _), to_micros_per_op) = (io_bytes(), 1e6 / f64::from(OPERATIONS));
     let logical_bytes = f64::from(OPERATIONS) * ROW_BYTES;
     EngineStats {
         write_micros: write * to_micros_per_op,
         read_micros: read * to_micros_per_op,
-        write_amplification: (between.1 - before.1) as f64 / logical_bytes,
-        read_amplification: (after.0 - between.0) as f64 / logical_bytes,
+        write_amplification: (written_after - written_before) as f64 / logical_bytes,
+        read_amplification: (read_after - read_before) as f64 / logical_bytes,
         space_amplification,
     }
 }

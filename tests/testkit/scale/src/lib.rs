@@ -20,7 +20,8 @@ use std::{env, panic, thread};
 /// Distance between the seeds of a quick sweep.
 ///
 /// Generators choose configurations by both `seed % n` and `seed / n`, and consecutive seeds would
-/// vary only the former. This prime is 1 modulo 2 to 6, so small remainders still cycle.
+/// vary only the former. This prime leaves remainder 1 for every `n` from 2 to 6, so `seed % n`
+/// still takes each value in turn.
 const QUICK_STRIDE: usize = 61;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

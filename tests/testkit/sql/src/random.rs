@@ -210,7 +210,8 @@ impl QueryGenerator {
         (sql, columns)
     }
 
-    /// A SELECT and its column count.
+    /// A SELECT and its column count, which is random unless `width` is given. `outer` holds the
+    /// columns of enclosing queries, and `depth` limits the nesting of subqueries.
     fn select(&mut self, outer: &[Column], depth: u32, width: Option<usize>) -> (String, usize) {
         let (from, columns) = self.table_expression(outer, depth);
         let filter = if self.percent_chance(70) {
@@ -349,6 +350,7 @@ impl QueryGenerator {
             return format!("({left} {} {right})", self.choose(&["AND", "OR"]));
         }
         let not = if self.percent_chance(20) { "NOT " } else { "" };
+        // Cases 9 and 10 are subqueries, which need remaining depth.
         match self.random_below(if depth > 0 { 12 } else { 9 }) {
             0 => format!("{not}{} IS NULL", self.numeric_expr(columns, 1)),
             1 => {

@@ -14,7 +14,7 @@ use shardlab_ui::widgets::measure::use_visibility;
 
 const MAX_FAULT_CHOICES: usize = 4;
 
-/// The times and labels of the first faults. Simultaneous faults count once.
+/// The times (in microseconds) and labels of the first faults. Simultaneous faults count once.
 fn first_faults(lanes: &TimelineLanes) -> Vec<(u64, String)> {
     let mut choices: Vec<(u64, String)> = Vec::new();
     for fault in lanes.faults.iter().filter(|fault| fault.at.0 > 0) {
@@ -53,7 +53,7 @@ pub fn BeforeAfter(
     // `None` defaults to the first fault; `Some(None)` follows the playhead.
     let selected = RwSignal::new(None::<Option<u64>>);
     let fixed_split_time = Memo::new(move |_| {
-        let first = || faults.with(|faults| faults.first().map(|fault| fault.0));
+        let first = || faults.with(|faults| faults.first().map(|(at, _)| *at));
         selected.get().unwrap_or_else(first)
     });
     let node = NodeRef::<html::Section>::new();

@@ -1,4 +1,5 @@
-//! Saved forks of a scenario, shown side by side with the current run and diffed against it.
+//! Branches: saved forks of a scenario's text, shown side by side with the current run and diffed
+//! against it.
 
 use leptos::either::EitherOf4;
 use leptos::prelude::*;
@@ -121,7 +122,7 @@ fn Divergence(player: Player, text: String) -> impl IntoView {
     }
 }
 
-/// A branch's stage, synchronized with the main player's clock.
+/// A branch's stage (the drawing of its clusters), synchronized with the main player's clock.
 #[component]
 pub fn BranchStage(player: Player, branch: ComparedBranch) -> impl IntoView {
     let branch_player = player.open_sibling(&branch.text);

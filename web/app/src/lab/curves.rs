@@ -1,5 +1,8 @@
 //! Parameter sweep results: a curve per metric, a Universal Scalability Law (USL) fit, and a table
 //! that links to each run. The sweep runs in a worker.
+//!
+//! A variant is the scenario with one value of the swept parameter. Its `value` is that value as
+//! written, and its `numeric_value` is the same as a number, if it is one.
 
 use leptos::prelude::*;
 use std::time::Duration;
@@ -29,6 +32,7 @@ const DASHED: usize = 8;
 const X_LOG_SCALE_RATIO: f64 = 8.0;
 const Y_LOG_SCALE_RATIO: f64 = 30.0;
 
+/// Axis titles must be `'static`, so only known parameters are named.
 fn x_axis_title(parameter: &str) -> &'static str {
     let titles =
         ["rate", "clients", "nodes", "replicas", VNODES_PARAMETER, "latency", "keys", "seed"];
@@ -57,7 +61,7 @@ fn plot(
         PlotSeries { name: name.to_owned(), color, points: sorted.iter().map(point).collect() }
     };
     let mut lines: Vec<PlotSeries> = cluster_names.iter().enumerate().map(line).collect();
-    lines.retain(|line| line.points.iter().any(|point| point.1.is_some()));
+    lines.retain(|line| line.points.iter().any(|(_, y)| y.is_some()));
     let x_range = sorted
         .first()
         .zip(sorted.last())
@@ -85,7 +89,8 @@ fn plot(
     }
     let varies_vnodes = curve == VARIATION_CURVE && parameter == VNODES_PARAMETER;
     if varies_vnodes {
-        // 1/sqrt(n) is a straight line on log-log axes.
+        // In theory the coefficient of variation of the load is 1/sqrt(vnodes), which is a straight
+        // line on log-log axes.
         let vnode_counts = sorted
             .iter()
             .filter_map(|variant| variant.numeric_value)
@@ -97,7 +102,7 @@ fn plot(
     let log = x_range
         .is_some_and(|(low, high)| low > 0.0 && (varies_vnodes || high / low >= X_LOG_SCALE_RATIO))
         && metric_name != "throughput";
-    let y_values = || lines.iter().flat_map(|line| &line.points).filter_map(|point| point.1);
+    let y_values = || lines.iter().flat_map(|line| &line.points).filter_map(|(_, y)| *y);
     let max = y_values().fold(0.0, f64::max);
     let min = y_values().filter(|value| *value > 0.0).fold(f64::MAX, f64::min);
     Plot {
@@ -167,6 +172,8 @@ pub fn ParameterSweepResults(player: Player) -> impl IntoView {
     let cluster_names = player.watch_text(|session| {
         session.scenario().active_clusters().map(|spec| spec.name.clone()).collect::<Vec<String>>()
     });
+    // The three metrics to plot. They describe key placement if there is no workload or `vnodes`
+    // varies, and otherwise depend on the scenario's lab.
     let curves = Memo::new(move |_| {
         player.text.track();
         player.read(|session| match session.scenario().is_placement_sweep() {

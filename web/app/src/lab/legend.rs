@@ -1,4 +1,4 @@
-//! Legend of the message shapes.
+//! Legend of the cluster diagram: the shapes of messages in flight and the nodes' load gauges.
 
 use leptos::prelude::*;
 

@@ -10,6 +10,7 @@ struct LoadMetric {
     label: &'static str,
     title: &'static str,
     scale: HeatScale,
+    /// Extracts the metric from one node's load in one time bucket.
     value: fn(&LoadCell) -> u64,
 }
 

@@ -1,4 +1,8 @@
 //! Metric tables and the timeline's time series chart.
+//!
+//! An expectation is an `expect` statement of the scenario. A profile (`ComparisonSpec`) names the
+//! primary metrics, by which clusters are ranked. A metric's `subject` is the cluster or node that
+//! it measures, and `SeedVariance` reruns the scenario with other seeds to confirm a ranking.
 
 use leptos::html;
 use leptos::prelude::*;
@@ -43,7 +47,9 @@ pub fn comparison_profile(labs: &'static Labs, session: &Session) -> &'static Co
     match lab_profile.find(|profile| has_workload || profile.applies_without_workload) {
         Some(lab_profile) => lab_profile,
         None if has_workload => &REQUEST_COMPARISON,
+        // Live metrics are shown as of the playback position instead of for the whole run.
         None if labs.used_by(session).any(|lab_ui| lab_ui.has_live_metrics) => &READ_COMPARISON,
+        // Precomputed clusters place all their keys before the run starts.
         None if session.scenario().stores().all(|spec| spec.kind.lab().is_precomputed) => {
             &PLACEMENT_COMPARISON
         }
@@ -65,6 +71,7 @@ pub fn expectation_bands(
         let (low, high) = player.read(|session| {
             session.expected_duration_range(key, cluster_name.map(String::as_str))
         })?;
+        // The bounds are in millionths of the metric's unit.
         Some(ExpectedBand {
             series: cluster_name.cloned(),
             low: low / 1e6 * scale,
@@ -122,6 +129,7 @@ pub fn Metrics(player: Player, variance: SeedVariance) -> impl IntoView {
     let prefers_current = RwSignal::new(None);
     let shows_current =
         Memo::new(move |_| prefers_current.get().unwrap_or(defaults_to_current.get()));
+    // The names of the clusters to compare; empty if there is only one cluster.
     let names = player.watch_text(|session| {
         let names: Vec<String> = session.scenario().cluster_names().map(String::from).collect();
         if names.len() > 1 { names } else { Vec::new() }
@@ -135,18 +143,20 @@ pub fn Metrics(player: Player, variance: SeedVariance) -> impl IntoView {
             || final_metrics
                 .with(|all| all.iter().any(|metric| metric.value != 0 && matches_name(metric)))
     };
+    // Metrics that belong to none of the compared clusters.
     let global_metrics = Memo::new(move |_| {
         names.with(|names| {
             let all = final_metrics.get().into_iter();
             all.filter(|metric| column(metric, names).is_none()).collect::<Vec<_>>()
         })
     });
+    // The primary metrics and the remaining ones, each with one cell per cluster.
     let grid = Memo::new(move |_| {
         let displayed_metrics = if shows_current.get() { current_metrics } else { final_metrics };
         names.with(|names| {
             let (mut primary, rest) = displayed_metrics
                 .with(|metrics| compare_metrics(metrics, names, profile.get(), &[]));
-            // Other seeds only provide final values.
+            // Hide ranks of current values: runs with other seeds can confirm only final ones.
             if shows_current.get() && variance.is_seed_dependent.get() {
                 primary
                     .iter_mut()
@@ -165,7 +175,7 @@ pub fn Metrics(player: Player, variance: SeedVariance) -> impl IntoView {
             value(column, index).unwrap_or(0.0)
         })
     });
-    // Without their cells, so that the sort buttons are not re-rendered during playback.
+    // Columns omit their cells, so that the sort buttons are not re-rendered during playback.
     let columns = Memo::new(move |_| {
         let column =
             |metric: &ComparedMetric| ComparedMetric { cells: Vec::new(), ..metric.clone() };
@@ -324,7 +334,7 @@ pub fn default_series(labs: &'static Labs, session: &Session) -> String {
     };
     let found = session.scenario().expected_metrics().iter().find_map(find_series);
     let found = found
-        .or_else(|| available.iter().find(|it| it.1.as_deref() == expected_cluster))
+        .or_else(|| available.iter().find(|(_, cluster)| cluster.as_deref() == expected_cluster))
         .or(available.first());
     found
         .map(|(key, cluster_name)| MetricView::qualified_name(key, cluster_name.as_deref()))
@@ -333,7 +343,6 @@ pub fn default_series(labs: &'static Labs, session: &Session) -> String {
 
 /// Metrics that have a time series, with the cluster name if there are several clusters.
 fn available_series(labs: &'static Labs, session: &Session) -> Vec<(&'static str, Option<String>)> {
-    // Static analyses have no time series.
     let clusters = session.snapshot().clusters;
     let has_multiple_clusters = clusters.len() > 1;
     let mut found: Vec<(&'static str, usize)> = Vec::new();
@@ -380,7 +389,7 @@ pub fn SeriesChart(
             let band = series
                 .expected_range
                 .iter()
-                .flat_map(|band| [band.0, band.1])
+                .flat_map(|&(low, high)| [low, high])
                 .filter(|edge| edge.is_finite());
             ValueScale::fit(series.values.iter().copied().chain(band), height - 2.0)
         })

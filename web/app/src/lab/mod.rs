@@ -1,4 +1,8 @@
 //! Components of the lab page that combine the views supplied by each lab.
+//!
+//! The `stage` is the area that draws the clusters, and a `sheet` is HTML content on it.
+//! `transport` has the playback controls, `branches` the saved forks of a scenario, and `curves`
+//! the results of a parameter sweep.
 
 pub mod before_after;
 pub mod branches;

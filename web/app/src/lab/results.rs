@@ -1,4 +1,9 @@
 //! The results view: a one-sentence summary, followed by the charts that support it.
+//!
+//! The *stage* is the drawing of the clusters, and a *caption* is narration from the scenario. A
+//! *fork* or *branch* is a saved variant of the scenario. *Expected* metrics appear in an `expect`
+//! statement; together with those of the comparison profile, they are the *primary* metrics.
+//! Times are in microseconds, and `frontier_time` is how far the run has been computed.
 
 use leptos::prelude::*;
 
@@ -71,6 +76,7 @@ fn response_summaries(
 ) -> Vec<RequestStats> {
     let stale_reads = |name: &str| {
         let metric = final_metrics.iter().find(|metric| metric.matches("stale-reads", name));
+        // Metric values are in millionths.
         (metric.map_or(0, |metric| metric.value) / 1_000_000) as u64
     };
     latencies.iter().map(|stats| response_summary(stats, stale_reads(&stats.name))).collect()
@@ -124,7 +130,7 @@ fn OverlayPicker(player: Player, overlay: OverlayData) -> impl IntoView {
         // An edit invalidates a selected seed overlay.
         let is_offered =
             |option: &(String, String)| option.0 == FORK_LABEL || seeds.get().contains(option);
-        seeds.with(|_| ());
+        seeds.track();
         if selected
             .with_untracked(|option| option.as_ref().is_some_and(|option| !is_offered(option)))
         {
@@ -203,7 +209,9 @@ pub fn Results(player: Player, variance: SeedVariance) -> impl IntoView {
     let primary = Memo::new(move |_| {
         let primary_metrics = |metrics: &Vec<MetricView>, names: &Vec<String>| {
             expected_metrics.with(|expected_metrics| {
-                compare_metrics(metrics, names, profile.get(), expected_metrics).0
+                let (primary, _others) =
+                    compare_metrics(metrics, names, profile.get(), expected_metrics);
+                primary
             })
         };
         final_metrics.with(|metrics| names.with(|names| primary_metrics(metrics, names)))
@@ -281,10 +289,12 @@ pub fn Results(player: Player, variance: SeedVariance) -> impl IntoView {
     });
     let quantile = RwSignal::new(P99_INDEX);
     let has_multiple_series = Memo::new(move |_| latencies.with(Vec::len) > 1);
+    // A band shades the range that an `expect` allows. `scale` converts metric units to axis units.
     let bands_for = move |metric: &str, scale: f64| {
         names.with(|names| expectation_bands(player, names, metric, scale))
     };
     let latency = Memo::new(move |_| {
+        // The metric for p99.9 is named `p999`.
         let bands = bands_for(
             &QUANTILES[if has_multiple_series.get() { quantile.get() } else { P99_INDEX }]
                 .replace('.', ""),
@@ -313,9 +323,8 @@ pub fn Results(player: Player, variance: SeedVariance) -> impl IntoView {
     let has_requests = Memo::new(move |_| !latencies.with(Vec::is_empty));
     // A handful of responses is not worth charting.
     let has_enough_samples = Memo::new(move |_| {
-        let count = |stats: &LatencyView| stats.cdf.last().map_or(0, |step| step.1);
         latencies.with(|latencies| {
-            latencies.iter().any(|stats| count(stats) >= summary::MIN_QUANTILE_SAMPLES)
+            latencies.iter().any(|stats| completed_count(stats) >= summary::MIN_QUANTILE_SAMPLES)
         })
     });
     let movement = Memo::new(move |_| {
@@ -392,10 +401,10 @@ pub fn Results(player: Player, variance: SeedVariance) -> impl IntoView {
                  the maximum across seeds; the middle number is the median. The best is marked \
                  only if its range overlaps no other." />
                 <Tables title="Cluster comparison (dashed line: mean)">
-                    <div class="bars" data-role="bars">{move || variance.seeds.results.with(|members| {
+                    <div class="bars" data-role="bars">{move || variance.seeds.results.with(|seed_results| {
                         let metrics = names.with(|names| variance.retain_significant(primary.get(), names));
                         let nonzero_metrics = metrics.iter().filter(|compared| compared.cells.iter().any(|cell| cell.value != 0));
-                        nonzero_metrics.map(|compared| names.with(|names| bars(compared, names, members))).collect_view()
+                        nonzero_metrics.map(|compared| names.with(|names| bars(compared, names, seed_results))).collect_view()
                     })}</div>
                 </Tables>
             </Show>
@@ -438,17 +447,22 @@ fn Latencies(
     }
 }
 
+/// The CDF consists of (latency, cumulative count) steps, so its last step holds the total.
+fn completed_count(stats: &LatencyView) -> u64 {
+    stats.cdf.last().map_or(0, |(_, count)| *count)
+}
+
 /// The latency at a quantile, in microseconds.
 fn latency_quantile(stats: &LatencyView, per_mille: u64) -> f64 {
-    let total = stats.cdf.last().map_or(0, |step| step.1);
-    let step = stats.cdf.iter().find(|step| step.1 * 1_000 >= total * per_mille);
-    step.map_or(0.0, |step| step.0.0 as f64)
+    let total = completed_count(stats);
+    let step = stats.cdf.iter().find(|(_, count)| count * 1_000 >= total * per_mille);
+    step.map_or(0.0, |(latency, _)| latency.0 as f64)
 }
 
 fn response_summary(stats: &LatencyView, stale_reads: u64) -> RequestStats {
     RequestStats {
         name: stats.name.clone(),
-        completed: stats.cdf.last().map_or(0, |step| step.1),
+        completed: completed_count(stats),
         failed: stats.failed.iter().map(|count| u64::from(*count)).sum::<u64>() + stats.overdue,
         stale_reads,
         p50: latency_quantile(stats, 500),
@@ -556,6 +570,7 @@ fn bars(
     names: &[String],
     seeds: &[VariantResult],
 ) -> impl IntoView + use<> {
+    // Each range is [minimum, median, maximum], as (value, run) pairs.
     let ranges = seed_ranges(metric_row, names, seeds);
     let max_over_seeds = ranges.iter().flatten().map(|[_, _, (max, _)]| *max).fold(0.0, f64::max);
     let max = metric_row
@@ -571,8 +586,8 @@ fn bars(
         let (class, symbol, label) =
             if is_best { ("bar best", "★", " (best)") } else { ("bar", "", "") };
         let percent = |value: f64| format!("{}%", format_px(value / max * 100.0));
-        let whisker = span.as_ref().map(|[low, _, high]| {
-            let (left, width) = (percent(low.0), percent(high.0 - low.0));
+        let whisker = span.as_ref().map(|[(low, _), _, (high, _)]| {
+            let (left, width) = (percent(*low), percent(high - low));
             view! { <span class="bar-span" style:left=left style:width=width></span> }
         });
         let range_links = span.as_ref().map(|range| {

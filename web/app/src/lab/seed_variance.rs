@@ -20,7 +20,8 @@ pub struct SeedVariance {
     player: Player,
     /// Empty until the user starts the runs.
     pub seeds: VariantRuns,
-    /// False for static placement, which gives the same result with every seed.
+    /// False if the clusters only compute key placements, with no simulated machines or workload.
+    /// Every seed then gives the same result.
     pub is_seed_dependent: Memo<bool>,
 }
 
@@ -41,8 +42,8 @@ impl SeedVariance {
         Self { player, seeds, is_seed_dependent }
     }
 
-    /// Clears the best and worst marks that may be noise. Clears all marks until every seed has
-    /// run.
+    /// Clears the marks that rank a cluster best or worst in a metric if the difference may be
+    /// noise. Clears all marks until every seed has run.
     #[must_use]
     pub fn retain_significant(
         self,
@@ -52,7 +53,7 @@ impl SeedVariance {
         for metric in metrics.iter_mut().filter(|_| self.is_seed_dependent.get()) {
             let ranges: Vec<_> = self.seeds.results.with(|seeds| {
                 let runs = if seeds.len() < SEED_COUNT as usize { &[] } else { &seeds[..] };
-                let bounds = |range: SeedRange<'_>| (range[0].0, range[2].0);
+                let bounds = |[(min, _), _, (max, _)]: SeedRange<'_>| (min, max);
                 seed_ranges(metric, cluster_names, runs)
                     .into_iter()
                     .map(|it| it.map(bounds))

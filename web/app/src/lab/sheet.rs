@@ -1,4 +1,5 @@
-//! Sheets: HTML content on the stage, namely lab-specific tables and column layouts.
+//! Sheets: HTML sections in the page's main drawing area. A sheet shows either a cluster, rendered
+//! by its lab, or the column groups of a vertically partitioned table.
 
 use leptos::prelude::*;
 
@@ -45,6 +46,8 @@ pub fn Sheets(
 
 /// A table's column groups, and the bytes each query reads before and after partitioning.
 fn table(layout: ColumnLayoutView, thumbnail: bool) -> impl IntoView {
+    // The first column is the key, which every group stores. The first group is the unpartitioned
+    // table and is not listed.
     let key = layout.columns.first().map(|(name, _)| name.clone()).unwrap_or_default();
     let group = move |group: &ColumnGroupView| {
         let names = [std::slice::from_ref(&key), &group.columns].concat().join(" ");
@@ -55,11 +58,9 @@ fn table(layout: ColumnLayoutView, thumbnail: bool) -> impl IntoView {
         let pages = unit::with_commas(group.pages);
         view! { <li><code>{names}</code><span>{format!("{rows}, {pages} pages")}</span></li> }
     };
-    let summary = format!(
-        "{} before partitioning, {} after",
-        bytes(layout.bytes_read.0),
-        bytes(layout.bytes_read.1)
-    );
+    let (bytes_before, bytes_after) = layout.bytes_read;
+    let summary =
+        format!("{} before partitioning, {} after", bytes(bytes_before), bytes(bytes_after));
     view! {
         <section class="sheet" data-sheet="columns">
             <h3>{layout.name}</h3>
@@ -80,8 +81,9 @@ fn query(query: &QueryCostView) -> impl IntoView + use<> {
     let scan_suffix = if query.is_full_scan { " of all rows" } else { "" };
     let share = unit::percent(f64::from(query.share) / 1e6);
     let label = format!("{share} {}{scan_suffix}", query.columns.join(" "));
+    let (bytes_before, bytes_after) = query.bytes_read;
     view! {
-        <tr><th scope="row">{label}</th><td>{bytes(query.bytes_read.0)}</td><td>{bytes(query.bytes_read.1)}</td></tr>
+        <tr><th scope="row">{label}</th><td>{bytes(bytes_before)}</td><td>{bytes(bytes_after)}</td></tr>
     }
 }
 

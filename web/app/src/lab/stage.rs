@@ -1,4 +1,8 @@
-//! The stage: draws each cluster in its own frame.
+//! The stage: the page's main drawing area, which gives each cluster a rectangular frame.
+//!
+//! Each lab (one kind of simulated system) draws its own clusters through its `LabUi`. `Sheets`
+//! adds the content that is HTML rather than SVG, such as tables. `Player` holds the simulation and
+//! its playback state; `player.text` is the scenario's source.
 
 use leptos::html;
 use leptos::prelude::*;

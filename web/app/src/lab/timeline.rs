@@ -1,4 +1,7 @@
 //! The timeline: faults, annotations, operations, a metric and verdicts on a shared time axis.
+//!
+//! Each is drawn in a horizontal *lane*. A verdict is the outcome of an `expect` statement. Times
+//! are simulated microseconds, and `seq` is the sequence number of a trace event.
 
 use crate::panels::verdicts;
 use leptos::html;
@@ -20,6 +23,8 @@ use shardlab_ui::widgets::scrubber::{ScrubAction, Scrubber};
 const BARS_HEIGHT: f64 = 26.0;
 const SERIES_HEIGHT: f64 = 40.0;
 const MAX_TOOLTIP_LINES: usize = 8;
+/// Minimum distance between axis ticks, in pixels.
+const MIN_TICK_GAP: f64 = 92.0;
 const LABEL_PADDING: f64 = 16.0;
 const LABEL_CHAR_WIDTH: f64 = 6.4;
 
@@ -51,7 +56,8 @@ pub fn Timeline(
     let zoom_range = RwSignal::new(None::<(u64, u64)>);
     let scale = Memo::new(move |_| {
         let (start, range_end) = zoom_range.get().unwrap_or((0, end.get()));
-        TimeScale::new(start, range_end, size.get().0)
+        let (width, _) = size.get();
+        TimeScale::new(start, range_end, width)
     });
     let fraction = Memo::new(move |_| scale.get().x(player.render_time()) / scale.get().width);
     let time_label = Memo::new(move |_| unit::clock(player.render_time()));
@@ -141,8 +147,8 @@ pub fn Timeline(
                     <Axis scale=scale />
                     <Marks player=player scale=scale class="fault" marks=Memo::new(move |_| lanes.with(|lanes| lanes.faults.clone())) />
                     <Marks player=player scale=scale class="note" marks=Memo::new(move |_| lanes.with(annotation_markers)) />
-                    <For each=move || lane_clusters.get() key=|at| *at let:cluster>
-                        {player.read(|session| lanes_of(player.labs, session).find(|(at, _)| *at == cluster)).map(|(_, lane)| {
+                    <For each=move || lane_clusters.get() key=|index| *index let:cluster>
+                        {player.read(|session| lanes_of(player.labs, session).find(|(index, _)| *index == cluster)).map(|(_, lane)| {
                             untrack(|| (lane.view)(player, cluster, scale, computed_until))
                         })}
                     </For>
@@ -166,7 +172,7 @@ pub fn Timeline(
     }
 }
 
-/// Merges annotations and captions into one lane, ordered by time.
+/// Merges protocol events and the scenario's captions into one lane, ordered by time.
 fn annotation_markers(lanes: &TimelineLanes) -> Vec<MarkerView> {
     let mut marks = lanes.protocol_events.clone();
     for mark in &lanes.captions {
@@ -190,7 +196,7 @@ fn Axis(scale: Memo<TimeScale>) -> impl IntoView {
         <div class="lane lane-axis" aria-hidden="true">
             {move || {
                 let scale = scale.get();
-                ticks(scale, 92.0)
+                ticks(scale, MIN_TICK_GAP)
                     .into_iter()
                     .map(|tick| {
                         let class = if tick.x > scale.width - 40.0 { "tick last" } else { "tick" };
@@ -357,8 +363,8 @@ fn Operations(
     view! {
         <div class="lane lane-operations">
             <svg width=move || format_px(scale.get().width) height=format_px(BARS_HEIGHT) role="img" aria-label="Successful and failed client operations over time">
-                <path class="operations-good" d=move || paths.with(|paths| paths.0.clone())></path>
-                <path class="operations-bad" d=move || paths.with(|paths| paths.1.clone())></path>
+                <path class="operations-good" d=move || paths.with(|(succeeded, _)| succeeded.clone())></path>
+                <path class="operations-bad" d=move || paths.with(|(_, failed)| failed.clone())></path>
             </svg>
         </div>
     }
@@ -409,6 +415,7 @@ fn VerdictMarks(
     scale: Memo<TimeScale>,
     lanes: Memo<TimelineLanes>,
 ) -> impl IntoView {
+    // Verdicts may be withheld during playback, so that they do not give away the outcome.
     let (all_hidden, hidden_from) =
         (Memo::new(move |_| player.hides_verdicts()), player.next_hidden_verdict());
     let marker_view = move |marker: VerdictMarker| {
@@ -434,7 +441,7 @@ fn VerdictMarks(
         <div class="lane marks verdict-marks">
             {move || lanes.with(|lanes| {
                 let (all_hidden, hidden_from) = (all_hidden.get(), hidden_from.get());
-                let revealed = lanes.verdicts.iter().filter(|marker| !all_hidden && hidden_from.is_none_or(|from| marker.0.at < from));
+                let revealed = lanes.verdicts.iter().filter(|(marker, _)| !all_hidden && hidden_from.is_none_or(|from| marker.at < from));
                 verdict_markers(&revealed.cloned().collect::<Vec<_>>(), scale.get()).into_iter().map(marker_view).collect_view()
             })}
         </div>

@@ -1,4 +1,7 @@
 //! Playback controls: play, step, speed and run-until.
+//!
+//! `Player::watch_run` and `Player::watch_text` memoize a query of the simulated run and of the
+//! scenario text, respectively.
 
 use leptos::prelude::*;
 use web_sys::SubmitEvent;
@@ -39,6 +42,7 @@ pub fn PlaybackControls(player: Player) -> impl IntoView {
 
 #[component]
 fn SpeedSlider(player: Player) -> impl IntoView {
+    // `player.speed` is an index into `SPEEDS`.
     let max = (speed::SPEEDS.len() - 1).to_string();
     view! {
         <label class="speed" title="Speed ([ slower, ] faster)">
@@ -95,6 +99,7 @@ pub fn RunUntil(
         if narrow { ("until-log", "until-log-words") } else { ("until", "until-words") };
     let submit = move |event: SubmitEvent| {
         event.prevent_default();
+        // A query equal to one of these must match an event's kind, not just its description.
         let event_kinds: Vec<&str> = player.read(|session| {
             player.labs.used_by(session).flat_map(|lab_ui| lab_ui.event_kinds).copied().collect()
         });

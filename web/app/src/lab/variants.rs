@@ -1,4 +1,5 @@
-//! The state of a worker job that runs variants of the current scenario.
+//! The state of a Web Worker job that runs variants of the current scenario: one per seed, or one
+//! per value of its `vary` parameter.
 
 use leptos::prelude::*;
 use shardlab_ui::player::Player;

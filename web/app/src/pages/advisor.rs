@@ -1,4 +1,6 @@
 //! The shard key advisor: samples a CSV table in the browser and evaluates each candidate key.
+//!
+//! A candidate can link to the placement lab, which simulates the same table with that key.
 
 use leptos::either::Either;
 use leptos::html;
@@ -184,7 +186,8 @@ impl AdvisorState {
                     chunk.drain(..if from > 0.0 { start } else { 0 });
                 }
                 let sample = sample.get_or_insert_with(|| TableSample::new(&chunk));
-                sample.read(&chunk, chunk_index >= chunks);
+                let is_last = chunk_index >= chunks;
+                sample.read(&chunk, is_last);
                 if sample.pending_bytes() as f64 > CHUNK_BYTES {
                     return self.fail(format!(
                         "File {name} has an unterminated field; a closing quote may be missing."
@@ -468,7 +471,8 @@ fn Recommendation(state: AdvisorState, analysis: Analysis) -> impl IntoView {
     let moved_header = format!("Moved, {} to {} nodes", workload.nodes, workload.target_nodes);
     // No node has two replicas of a row.
     let replicas = state.replicas.get_untracked().min(workload.target_nodes);
-    // A row that changes its shard goes to every replica of the new one.
+    // Scales the sample's moved bytes to the whole table. A row that changes its shard goes to
+    // every replica of the new one.
     let scale = f64::from(replicas) * rows_read as f64 / fraction_read / sampled.max(1) as f64;
     let data_moved_header = format!("Data moved, × {replicas}");
     let lines: Vec<Vec<String>> = advice
@@ -476,18 +480,19 @@ fn Recommendation(state: AdvisorState, analysis: Analysis) -> impl IntoView {
         .iter()
         .map(|index| {
             let candidate = &candidates[*index];
+            let (top_value, top_value_share) = &candidate.top_value;
             vec![
                 shard_key::candidate_name(candidate, &names),
                 unit::with_commas(candidate.distinct as u64),
                 if candidate.is_unique {
                     "all unique".to_owned()
                 } else {
-                    candidate.top_value.0.clone()
+                    top_value.clone()
                 },
                 if candidate.is_unique {
                     "1 row".to_owned()
                 } else {
-                    unit::percent(candidate.top_value.1)
+                    unit::percent(*top_value_share)
                 },
                 format!("{:.2}", candidate.imbalance),
                 format!("{:.1}", candidate.mean_fan_out),
@@ -501,6 +506,7 @@ fn Recommendation(state: AdvisorState, analysis: Analysis) -> impl IntoView {
     let ranked: Vec<Candidate> =
         advice.ranking.iter().map(|index| candidates[*index].clone()).collect();
     let count = ranked.len();
+    // Only hashed single-column keys get a link. The first cell of a row is the key's name.
     let links: Vec<Option<String>> = ranked
         .iter()
         .zip(&lines)
@@ -517,15 +523,16 @@ fn Recommendation(state: AdvisorState, analysis: Analysis) -> impl IntoView {
             })
         })
         .collect();
-    // The sort key of a cell.
+    // The array follows the order of `headers`; text columns have placeholder values.
     let value = move |column: usize, index: usize| {
         let candidate = &ranked[index];
         let bytes = candidate.moved_bytes as f64;
+        let (_, top_value_share) = candidate.top_value;
         [
             index as f64,
             candidate.distinct as f64,
             0.0,
-            candidate.top_value.1,
+            top_value_share,
             candidate.imbalance,
             candidate.mean_fan_out,
             candidate.peak_query_share,

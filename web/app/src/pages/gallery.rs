@@ -1,4 +1,5 @@
-//! The start page: the hero, and the gallery of scenarios by theme.
+//! The start page: the hero banner, and the gallery of scenarios by theme. A theme is a topic here,
+//! except in `ThemeSwitch`, which selects the color scheme. A `Header` is a scenario's metadata.
 
 use std::time::Duration;
 
@@ -74,14 +75,14 @@ fn Catalog(
     });
     let previews = LocalResource::new(preview::load);
     let themes = scenarios::themes();
-    let total = themes.iter().map(|theme| theme.1.len()).sum::<usize>();
+    let total = themes.iter().map(|(_, headers)| headers.len()).sum::<usize>();
     let counts = {
         let themes = themes.clone();
         Memo::new(move |_| {
             let match_count = |headers: &Vec<&Header>| {
                 filter.with(|filter| headers.iter().filter(|header| filter.matches(header)).count())
             };
-            themes.iter().map(|theme| match_count(&theme.1)).collect::<Vec<usize>>()
+            themes.iter().map(|(_, headers)| match_count(headers)).collect::<Vec<usize>>()
         })
     };
     let has_matches = move |theme: usize| counts.with(|counts| counts[theme] > 0);
@@ -124,7 +125,7 @@ fn Catalog(
                 <select class="field" aria-label="Level" data-role="gallery-level"
                     on:change=move |event: Event| {
                         let selected = event_target_value(&event);
-                        level.set(LEVELS.iter().find(|level| level.1 == selected).map(|level| level.0));
+                        level.set(LEVELS.iter().find(|(_, label)| *label == selected).map(|(level, _)| *level));
                     }>
                     <option value="">"Any level"</option>
                     {LEVELS.iter().map(|(_, label)| view! { <option value=*label>{*label}</option> }).collect_view()}
@@ -157,7 +158,7 @@ fn Catalog(
 
 /// The first matching scenario, or `None` if the query is empty.
 fn first_match(filter: &GalleryFilter) -> Option<&'static Header> {
-    let all = scenarios::themes().into_iter().flat_map(|theme| theme.1);
+    let all = scenarios::themes().into_iter().flat_map(|(_, headers)| headers);
     all.filter(|_| !filter.query.trim().is_empty()).find(|header| filter.matches(header))
 }
 
@@ -178,17 +179,17 @@ const LEVELS: [(Level, &str); 3] = [
     (Level::Advanced, "Advanced"),
 ];
 
-fn learning_path_card(learning_path_card: &'static LearningPath) -> impl IntoView {
+fn learning_path_card(path: &'static LearningPath) -> impl IntoView {
     let step = |name: &&'static str| {
         let title = scenarios::header(name).map_or(*name, |header| header.title);
         view! { <li><a href=url::gallery(name)>{title}</a></li> }
     };
     view! {
         <li class="path">
-            <h2>{learning_path_card.title}</h2>
-            <p class="quiet">{format!("You will learn {}.", learning_path_card.outcome)}</p>
-            <ol>{learning_path_card.steps.iter().map(step).collect_view()}</ol>
-            {learning_path_card.own_data_link.map(|(text, route)| view! { <p><a class="button small" data-role="path-own" href=format!("#{route}")>{text}</a></p> })}
+            <h2>{path.title}</h2>
+            <p class="quiet">{format!("You will learn {}.", path.outcome)}</p>
+            <ol>{path.steps.iter().map(step).collect_view()}</ol>
+            {path.own_data_link.map(|(text, route)| view! { <p><a class="button small" data-role="path-own" href=format!("#{route}")>{text}</a></p> })}
         </li>
     }
 }
@@ -197,6 +198,7 @@ fn learning_path_card(learning_path_card: &'static LearningPath) -> impl IntoVie
 #[component]
 fn ImportHistoryLink() -> impl IntoView {
     let OpenHistoryImport(open) = expect_context();
+    // The checker is a panel of the lab page, so the link opens the gallery scenario `one-order`.
     let address = format!("{}&view=history", url::gallery("one-order"));
     view! {
         <p class="theme-more"><a class="button small" data-role="own-history" href=address on:click=move |_| open.set(true)>"Check your own history"</a></p>

@@ -1,4 +1,4 @@
-//! The hero of the start page: a live ring with three controls.
+//! The hero section of the start page: a live ring in which visitors add and crash nodes.
 //!
 //! `static/index.html` repeats the text and layout, to show them before the wasm module arrives.
 
@@ -167,7 +167,7 @@ fn HeroMetric(
     value: Memo<(String, bool)>,
     color_class: &'static str,
 ) -> impl IntoView {
-    let is_zero = move || value.with(|value| value.1);
+    let is_zero = move || value.with(|(_, is_zero)| *is_zero);
     view! {
         <div class=format!("figure {color_class}") class:idle=is_zero data-figure=name>
             <dt>{name}</dt>

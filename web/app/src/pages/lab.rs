@@ -1,4 +1,8 @@
 //! The lab page: stage, timeline, script editor and inspector.
+//!
+//! The *stage* is the central drawing area, and the *script* is the scenario text. A *verdict* is
+//! the result of an `expect` line. A *branch* is a saved version of the scenario to compare with.
+//! `Player::watch_text` and `Player::watch_run` memoize queries of the text and of the whole run.
 
 use leptos::ev;
 use leptos::prelude::*;
@@ -85,7 +89,8 @@ pub fn Lab(
     let variance = SeedVariance::new(player);
     let selected_series =
         RwSignal::new(player.read(|session| default_series(player.labs, session)));
-    let header = player.watch_text(|session| (session.title(), session.summary()));
+    let scenario_title = player.watch_text(|session| session.title());
+    let scenario_summary = player.watch_text(|session| session.summary());
     let share = move || {
         let url_state = url_state_of(player, false);
         let text = url::absolute(&url_state);
@@ -152,6 +157,7 @@ pub fn Lab(
             notice.set(Some(Notice::new(NoticeLevel::Info, text)));
         }
     });
+    // Verdicts decided at or after this time are withheld, to avoid spoilers.
     let hidden_from = player.next_hidden_verdict();
     let verdicts_note = Memo::new(move |_| {
         player.run_revision.track();
@@ -185,7 +191,8 @@ pub fn Lab(
             "Statements scheduled after this time were removed. Undo restores them.",
         )));
     };
-    // Key lookup is also available in an empty scenario.
+    // Key lookup is hidden only if a lab in use simulates time (has time series) and none supports
+    // lookups. It is therefore available in an empty scenario.
     let has_key_lookup = player.watch_text(move |session| {
         let mut active = player
             .labs
@@ -194,9 +201,11 @@ pub fn Lab(
         active.by_ref().next().is_none()
             || player.labs.used_by(session).any(|lab_ui| lab_ui.supports_key_lookup)
     });
+    // Live metrics are read at the playback position rather than over the whole run.
     let has_live_metrics = player.watch_text(move |session| {
         player.labs.used_by(session).any(|lab_ui| lab_ui.has_live_metrics)
     });
+    // False if no key-holding node is simulated, as when a scenario only computes key placement.
     let has_machines = player.watch_text(|session| {
         let mut stores = session.scenario().stores();
         stores.any(|spec| spec.kind.lab().has_machines)
@@ -235,8 +244,8 @@ pub fn Lab(
                 <header class="header">
                     <a class="wordmark" href="#" title="Back to the gallery" aria-label="Shardlab, to the gallery"><Wordmark /></a>
                     <div class="header-title">
-                        <h1>{move || header.get().0}</h1>
-                        <p>{move || header.get().1}</p>
+                        <h1>{move || scenario_title.get()}</h1>
+                        <p>{move || scenario_summary.get()}</p>
                     </div>
                     <div class="header-tools">
                         <Button label="Undo" icon="undo" icon_only=true class="plain" shortcut="Ctrl+Z" data_role="undo"
@@ -335,7 +344,7 @@ pub fn Lab(
                 /></nav>
             </Show>
             <Show when=move || embed>
-                <header><h1 class="hidden-words">{move || header.get().0}</h1><a class="embed-open" target="_blank" rel="noopener" href=move || { player.clock.track(); url::absolute(&UrlState { embed: false, ..url_state_of(player, false) }) }>
+                <header><h1 class="hidden-words">{move || scenario_title.get()}</h1><a class="embed-open" target="_blank" rel="noopener" href=move || { player.clock.track(); url::absolute(&UrlState { embed: false, ..url_state_of(player, false) }) }>
                     <Icon name="open" />
                     "Shardlab"
                 </a></header>
@@ -443,7 +452,7 @@ pub fn url_state_of(player: Player, embed: bool) -> UrlState {
     }
 }
 
-/// The latest verdict, caption, fault or annotation, for screen readers.
+/// The latest verdict, caption, fault or protocol event on the timeline, for screen readers.
 fn narration(player: Player) -> Memo<String> {
     Memo::new(move |_| {
         player.throttled_revision.track();

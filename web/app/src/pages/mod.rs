@@ -1,4 +1,5 @@
-//! The gallery, the lab page and the shard key advisor.
+//! The pages: the gallery of example scenarios, the lab that runs one, and the shard key advisor.
+//! `hero` is the live demo at the top of the start page.
 
 pub mod advisor;
 pub mod gallery;

@@ -14,24 +14,26 @@ use wasm_bindgen::{JsCast, JsValue};
 use wasm_bindgen_futures::JsFuture;
 use web_sys::{Element, HtmlElement, Response, SvgElement};
 
-/// The recorded part of a card.
+/// The recorded part of a scenario's card in the gallery.
 #[derive(Debug, Deserialize)]
 pub struct Preview {
     name: String,
-    /// Markup of the small stage, with `data-style` in place of `style` attributes.
+    /// Markup of the cluster thumbnail, with `data-style` in place of `style` attributes.
     picture: String,
     pub(super) verdict: Option<CardVerdict>,
 }
 
-/// The most informative verdict of a run, formatted for its card.
+/// The result of a run's most informative `expect` statement, formatted for its card.
 #[derive(Debug, Deserialize, Serialize)]
 pub struct CardVerdict {
     /// CSS class of the outcome.
     class: String,
     /// Symbol of the outcome, such as a check mark.
     sign: String,
+    /// The measured value that the expectation tests.
     measured: String,
     expectation: String,
+    /// A summary of the results of all the run's expectations.
     summary: String,
 }
 
@@ -50,7 +52,8 @@ pub(super) async fn load() -> Result<&'static Previews, Error> {
 }
 
 async fn fetch() -> Result<Vec<Preview>, JsValue> {
-    // Trunk's post-build hook writes the URL, which contains a content hash.
+    // Trunk's post-build hook writes the URL, which contains a content hash, to an attribute of the
+    // page's `<link rel="engine">` element.
     let link = document().query_selector("link[rel=engine]")?;
     let url = link.and_then(|link| link.get_attribute("data-previews")).ok_or("no previews URL")?;
     let response: Response = JsFuture::from(window().fetch_with_str(&url)).await?.dyn_into()?;

@@ -16,6 +16,7 @@ pub struct Header {
     text: &'static str,
 }
 
+// Defines `HEADERS`, with one entry per bundled scenario.
 include!(concat!(env!("OUT_DIR"), "/scenarios.rs"));
 
 /// The scenario that the start page runs.
@@ -127,7 +128,7 @@ pub fn source_of(name: &str) -> String {
     header(name).map_or("", |header| header.text).to_owned()
 }
 
-/// Looks up a scenario's card by name.
+/// Looks up a scenario's metadata by name.
 #[must_use]
 pub fn header(name: &str) -> Option<&'static Header> {
     HEADERS.iter().find(|header| header.name == name)
@@ -164,7 +165,7 @@ impl Header {
 
     fn theme(&self) -> usize {
         let first = self.tags().next().unwrap_or_default();
-        THEMES.iter().position(|theme| theme.1.contains(&first)).unwrap_or(THEMES.len())
+        THEMES.iter().position(|(_, tags)| tags.contains(&first)).unwrap_or(THEMES.len())
     }
 }
 
@@ -204,7 +205,7 @@ const STOP_WORDS: &str = " a an and are data do does from happens how i in is it
 /// Whether `text` contains the word or its synonym. A number means "growth", as in `8 to 9`.
 fn matches_term(text: &str, word: &str) -> bool {
     let entry = SYNONYMS.iter().find(|(aliases, _)| aliases.split(' ').any(|alias| alias == word));
-    let synonym = if word.parse::<u32>().is_ok() { Some("growth") } else { entry.map(|it| it.1) };
+    let synonym = if word.parse::<u32>().is_ok() { Some("growth") } else { entry.map(|(_, term)| *term) };
     // Strip a plural suffix.
     let singular = word.strip_suffix('s').filter(|singular| singular.len() > 3).unwrap_or(word);
     text.contains(singular) || synonym.is_some_and(|synonym| text.contains(synonym))
@@ -218,14 +219,13 @@ pub struct GalleryFilter {
     /// Every word must occur in the title, summary, tags, name or theme.
     pub query: String,
     pub level: Option<Level>,
-    /// Maximum duration.
     pub seconds: Option<u32>,
 }
 
 impl GalleryFilter {
     #[must_use]
     pub fn matches(&self, header: &Header) -> bool {
-        let theme = THEMES.get(header.theme()).map_or("", |theme| theme.0);
+        let theme = THEMES.get(header.theme()).map_or("", |(title, _)| *title);
         let haystack = [header.title, header.summary, header.tags, header.name, theme]
             .join(" ")
             .to_lowercase();
@@ -264,7 +264,7 @@ const FEATURED: [&str; 17] = [
 /// Scenarios grouped by theme. Those without a theme come last.
 #[must_use]
 pub fn themes() -> Vec<(&'static str, Vec<&'static Header>)> {
-    let titles = THEMES.iter().map(|theme| theme.0).chain(["More"]);
+    let titles = THEMES.iter().map(|(title, _)| *title).chain(["More"]);
     let mut themes: Vec<_> = titles.map(|title| (title, Vec::new())).collect();
     for header in HEADERS {
         themes[header.theme()].1.push(header);
@@ -274,7 +274,7 @@ pub fn themes() -> Vec<(&'static str, Vec<&'static Header>)> {
         let index = |header: &&Header| rank(header.name).unwrap_or(FEATURED.len());
         list.sort_by_key(index);
     }
-    themes.retain(|theme| !theme.1.is_empty());
+    themes.retain(|(_, headers)| !headers.is_empty());
     themes
 }
 
@@ -310,7 +310,7 @@ mod tests {
 
     #[test]
     fn every_scenario_is_in_the_gallery_once() {
-        let shown: usize = themes().iter().map(|theme| theme.1.len()).sum();
+        let shown: usize = themes().iter().map(|(_, headers)| headers.len()).sum();
         assert_eq!(shown, HEADERS.len());
         assert!(HEADERS.iter().all(|header| source_of(header.name).contains(header.title)));
         for name in FEATURED {

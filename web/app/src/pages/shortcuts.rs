@@ -1,4 +1,7 @@
 //! Keyboard shortcuts of the lab page.
+//!
+//! The player controls playback; `inject` adds a scenario statement at the current time. The stage
+//! is the main drawing area, and a caption is narration that a scenario shows at a given time.
 
 use leptos::prelude::*;
 use wasm_bindgen::JsCast;
@@ -96,8 +99,10 @@ pub fn handle_key(player: Player, event: &KeyboardEvent) -> Option<PageCommand> 
         " " | "k" | "K" => player.toggle(),
         "." => player.step_event(),
         "," => player.step_back(),
-        ">" => drop(caption::step(player, true)),
-        "<" => drop(caption::step(player, false)),
+        ">" | "<" => {
+            let forward = key == ">";
+            caption::step(player, forward);
+        }
         "m" | "M" => player.step_message(),
         "ArrowRight" => player.seek(now + step),
         "ArrowLeft" => player.seek(now.saturating_sub(step)),
@@ -119,6 +124,7 @@ pub fn handle_key(player: Player, event: &KeyboardEvent) -> Option<PageCommand> 
         "r" | "R" => return Some(PageCommand::ToggleResults),
         "?" => return Some(PageCommand::ToggleHelp),
         "Escape" => {
+            // Cancel a seek in progress, but not the initial setup of the run.
             if player
                 .read(|session| session.startup_progress().is_none() && session.has_pending_work())
             {
@@ -136,7 +142,7 @@ pub fn handle_key(player: Player, event: &KeyboardEvent) -> Option<PageCommand> 
     None
 }
 
-/// Seeks to the next or previous fault, annotation or caption.
+/// Seeks to the next or previous fault, protocol event or caption in the timeline's lanes.
 fn jump_to_marker(player: Player, now: u64, forward: bool) {
     let target = player.lanes.with_untracked(|lanes| {
         let marks = lanes.faults.iter().chain(&lanes.protocol_events).chain(&lanes.captions);
@@ -189,6 +195,7 @@ fn select_nth_node(player: Player, digit: &str) {
             .map(|node| node.name.clone())
     });
     if let Some(name) = name {
-        player.select(SelectedItem::Node(name), false);
+        let extend_selection = false;
+        player.select(SelectedItem::Node(name), extend_selection);
     }
 }

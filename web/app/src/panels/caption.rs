@@ -1,4 +1,7 @@
 //! The current caption, and controls for stepping through a narrated scenario.
+//!
+//! A caption is a line of narration that a scenario shows at a given time. Each such time is one
+//! *step*. `player.lanes` holds the timeline's markers, including those of captions.
 
 use leptos::prelude::*;
 

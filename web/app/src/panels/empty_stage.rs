@@ -1,4 +1,4 @@
-//! Placeholder for a scenario without clusters, with suggested first lines.
+//! Fills the stage (the main drawing area) with suggested first lines when the scenario is empty.
 
 use leptos::prelude::*;
 
@@ -9,6 +9,8 @@ use shardlab_ui::widgets::button::Button;
 
 #[component]
 pub fn EmptyStage(player: Player) -> impl IntoView {
+    // Re-evaluated when the scenario text changes. Vertically partitioned tables are drawn without
+    // a cluster, so they also count as content.
     let empty = player.watch_text(|session| {
         session.scenario().cluster_names().next().is_none() && Session::tables(session).is_empty()
     });

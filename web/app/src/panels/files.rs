@@ -1,4 +1,6 @@
 //! Imports the user's keys from a file, which never leaves the browser, or from a pasted list.
+//!
+//! `Player` is the UI's handle to the simulation session, and `player.text` is the scenario source.
 
 use leptos::html;
 use leptos::prelude::*;
@@ -22,7 +24,7 @@ const CHUNK_BYTES: f64 = 2_097_152.0;
 const MAX_PASTED_BYTES: usize = 60_000;
 
 thread_local! {
-    /// The shard key advisor's table, retained so that the lab need not ask for it again.
+    /// The file opened on the shard key advisor's page, kept so that a scenario can reuse it.
     pub static ADVISOR_TABLE: RefCell<Option<File>> = const { RefCell::new(None) };
 }
 
@@ -107,6 +109,8 @@ impl KeyImport {
         let generation = self.stop();
         spawn_local(async move {
             let name = file.name();
+            // Build a CSV file of only this column, in which `selector` still finds it: a name needs
+            // a header row, and a position needs empty columns in front.
             let skipped_columns = selector.parse().unwrap_or(1_usize).saturating_sub(1);
             let mut keys = Vec::new();
             if selector.parse::<usize>().is_err() {

@@ -9,6 +9,7 @@ use shardlab_ui::player::session::KeyLookupView;
 #[component]
 pub fn KeyLookup(player: Player) -> impl IntoView {
     let lookups = Memo::new(move |_| {
+        // Recompute when the scenario text changes, and a few times a second during playback.
         player.text.track();
         player.throttled_revision.track();
         let key = player.lookup_key.get();
@@ -28,6 +29,7 @@ pub fn KeyLookup(player: Player) -> impl IntoView {
 }
 
 fn lookup_section(lookup: KeyLookupView) -> impl IntoView {
+    // A lookup without a cluster shows how a real product, such as Redis, would route the key.
     let is_cluster = lookup.cluster.is_some();
     let row = |label: String, value: String| view! { <div><dt>{label}</dt><dd>{value}</dd></div> };
     view! {

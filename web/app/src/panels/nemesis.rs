@@ -32,6 +32,7 @@ fn targets(session: &Session) -> FaultTargets {
 pub fn Nemesis(player: Player) -> impl IntoView {
     let targets = player.watch_text(targets);
     let configured = player.watch_text(Session::nemesis);
+    // An option's value is an index into `FAULT_MIXES`, `CUSTOM_MIX`, or empty for no nemesis.
     let current = Memo::new(move |_| {
         let has_consensus_group = targets.get().has_consensus_group;
         match configured.get() {
@@ -107,7 +108,8 @@ mod tests {
         let text = "raft 3 nodes\nat 1s crash n1\nend 8s\n";
         for mix in &FAULT_MIXES {
             let mut session = Session::open(LABS, text);
-            session.rewrite(&Edit::Nemesis(Some(&fault_keywords(mix, true))));
+            let has_consensus_group = true;
+            session.rewrite(&Edit::Nemesis(Some(&fault_keywords(mix, has_consensus_group))));
             assert!(session.text().contains(mix.faults), "{}", session.text());
             // Warnings about keywords without effect are allowed.
             let is_valid = session.diagnostics().iter().all(|diagnostic| diagnostic.is_warning);

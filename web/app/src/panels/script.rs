@@ -21,7 +21,7 @@ pub fn Script(player: Player) -> impl IntoView {
                 .collect::<Vec<_>>()
         })
     });
-    // Runtime warnings are known once the run ends. The hash changes with the run.
+    // Runtime warnings are known once the run ends. The trace hash signals that the run changed.
     let final_hash = player.watch_run(|session| session.is_complete().then(|| session.hash()));
     let diagnostics = Memo::new(move |_| {
         player.text.track();

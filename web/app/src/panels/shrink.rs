@@ -54,6 +54,7 @@ impl Shrink {
             format!("Shrinking: {progress}")
         } else if self.minimized.with(Option::is_none) {
             format!("Stopped: {progress}")
+        // The first attempt runs the unchanged scenario.
         } else if attempts <= 1 {
             "The failure did not reproduce with this seed, so there is nothing to shrink."
                 .to_owned()

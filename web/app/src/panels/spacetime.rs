@@ -17,21 +17,31 @@ const LOOKBACK_EVENTS: u32 = 900;
 const MAX_LIFELINES: usize = 24;
 const LABEL_WIDTH: f64 = 96.0;
 const AXIS_HEIGHT: f64 = 26.0;
+/// How far back the diagram reaches if no message has arrived recently.
+const DEFAULT_SPAN_MICROS: u64 = 10_000;
+const MIN_SPAN_MICROS: u64 = 1_000;
+const MIN_TICK_GAP: f64 = 110.0;
+
+const TRIANGLE_PATH: &str = "M0 -6L6 5H-6Z";
+const CIRCLE_PATH: &str = "M-4 0A4 4 0 1 1 4 0A4 4 0 1 1 -4 0Z";
+const CROSS_PATH: &str = "M-4 -4L4 4M4 -4L-4 4";
+const ARROWHEAD_PATH: &str = "M-7 -3.5L0 0L-7 3.5";
 
 /// A delivered, lost or in-flight message.
 #[derive(Clone, Debug, PartialEq)]
 struct MessageArrow {
+    /// Sequence number of the arrival or loss event, or of the send event while in flight.
     seq: u32,
-    /// Send time in microseconds, and the sender.
-    from: (u64, NodeId),
-    /// Arrival time in microseconds, and the receiver.
-    to: (u64, NodeId),
+    sent_micros: u64,
+    sender: NodeId,
+    arrival_micros: u64,
+    receiver: NodeId,
     lost: bool,
     color_class: &'static str,
     text: String,
 }
 
-/// An annotation or fault on a lifeline.
+/// A protocol event or fault on a lifeline.
 #[derive(Clone, Debug, PartialEq)]
 struct EventDot {
     seq: u32,
@@ -71,7 +81,7 @@ fn build_diagram(session: &Session, snapshot: &Snapshot) -> Diagram {
         );
     }
     lifelines.truncate(MAX_LIFELINES);
-    let has_lifeline = |id: NodeId| lifelines.iter().any(|lifeline| lifeline.0 == id);
+    let has_lifeline = |id: NodeId| lifelines.iter().any(|(node_id, _)| *node_id == id);
     let mut messages: Vec<MessageArrow> = Vec::new();
     for event in events.iter().rev().filter(|event| event.lane == TimelineLane::Network) {
         let Some(send_event) = event.cause.and_then(by_seq) else { continue };
@@ -85,8 +95,10 @@ fn build_diagram(session: &Session, snapshot: &Snapshot) -> Diagram {
         let lost = event.category == EventCategory::Lost;
         messages.push(MessageArrow {
             seq: event.seq,
-            from: (send_event.at.0, send_event.node),
-            to: (event.at.0, event.node),
+            sent_micros: send_event.at.0,
+            sender: send_event.node,
+            arrival_micros: event.at.0,
+            receiver: event.node,
             lost,
             color_class: class.color_group().css_class(),
             text: send_event.text.clone(),
@@ -96,13 +108,15 @@ fn build_diagram(session: &Session, snapshot: &Snapshot) -> Diagram {
         }
     }
     let start =
-        messages.iter().map(|message| message.from.0).min().unwrap_or(now.saturating_sub(10_000));
+        messages.iter().map(|message| message.sent_micros).min().unwrap_or(now.saturating_sub(DEFAULT_SPAN_MICROS));
     for message in snapshot.in_flight.iter().take(MAX_MESSAGES) {
         if has_lifeline(message.from) && has_lifeline(message.to) {
             messages.push(MessageArrow {
                 seq: message.seq,
-                from: (message.sent_at.0, message.from),
-                to: (message.due.0, message.to),
+                sent_micros: message.sent_at.0,
+                sender: message.from,
+                arrival_micros: message.due.0,
+                receiver: message.to,
                 lost: false,
                 color_class: message.class.color_group().css_class(),
                 text: message.text.clone(),
@@ -124,9 +138,9 @@ fn build_diagram(session: &Session, snapshot: &Snapshot) -> Diagram {
             text: event.text.clone(),
         })
         .collect();
-    let start = start.min(now.saturating_sub(1_000));
-    // Trim trailing idle time, which would squeeze the messages into a corner.
-    let last = messages.iter().map(|arrow| arrow.to.0).chain(dots.iter().map(|dot| dot.at)).max();
+    let start = start.min(now.saturating_sub(MIN_SPAN_MICROS));
+    // Limit trailing idle time to a quarter of the active time, so that messages stay legible.
+    let last = messages.iter().map(|arrow| arrow.arrival_micros).chain(dots.iter().map(|dot| dot.at)).max();
     let visible_end = last.map_or(now, |last| now.min(start + last.saturating_sub(start) / 4 * 5));
     // Leave a margin for in-flight messages.
     Diagram {
@@ -141,6 +155,7 @@ fn build_diagram(session: &Session, snapshot: &Snapshot) -> Diagram {
 #[component]
 pub fn SpaceTime(player: Player) -> impl IntoView {
     let node = NodeRef::<html::Div>::new();
+    // Width and height in pixels.
     let size = use_element_size(node);
     let diagram = Memo::new(move |_| {
         player.throttled_revision.track();
@@ -154,7 +169,7 @@ pub fn SpaceTime(player: Player) -> impl IntoView {
     });
     let height = move || (size.get().1 - AXIS_HEIGHT - 8.0).max(40.0);
     let y_of = move |diagram: &Diagram, id: NodeId| {
-        let index = diagram.lifelines.iter().position(|lifeline| lifeline.0 == id).unwrap_or(0);
+        let index = diagram.lifelines.iter().position(|(node_id, _)| *node_id == id).unwrap_or(0);
         AXIS_HEIGHT + lifeline_y(index, diagram.lifelines.len(), height())
     };
     let selected_message = move |diagram: &Diagram| {
@@ -200,7 +215,7 @@ pub fn SpaceTime(player: Player) -> impl IntoView {
                 aria-label="Messages over time"
             >
                 {move || {
-                    ticks(scale.get(), 110.0)
+                    ticks(scale.get(), MIN_TICK_GAP)
                         .into_iter()
                         .map(|tick| {
                             let x = format_px(LABEL_WIDTH + tick.x);
@@ -239,8 +254,9 @@ pub fn SpaceTime(player: Player) -> impl IntoView {
                             .map(|message| {
                                 let line = message_segment(
                                     scale,
-                                    (message.from.0, y_of(diagram, message.from.1)),
-                                    (message.to.0, y_of(diagram, message.to.1)),
+                                    (message.sent_micros, y_of(diagram, message.sender)),
+                                    (message.arrival_micros, y_of(diagram, message.receiver)),
+                                    // A lost message stops this far short of the receiver.
                                     if message.lost { lifeline_y(0, diagram.lifelines.len(), height()) } else { 0.0 },
                                 );
                                 let selected = player.is_selected(&SelectedItem::Event(message.seq));
@@ -258,7 +274,7 @@ pub fn SpaceTime(player: Player) -> impl IntoView {
                             .map(|dot| {
                                 let (x, y) = (LABEL_WIDTH + scale.x(dot.at), y_of(diagram, dot.node));
                                 let seq = dot.seq;
-                                let shape = if dot.fault { "M0 -6L6 5H-6Z" } else { "M-4 0A4 4 0 1 1 4 0A4 4 0 1 1 -4 0Z" };
+                                let shape = if dot.fault { TRIANGLE_PATH } else { CIRCLE_PATH };
                                 view! {
                                     <g class=if dot.fault { "spacetime-dot fault" } else { "spacetime-dot" } transform=format!("translate({},{})", format_px(x), format_px(y))
                                         on:click=move |_| player.select(SelectedItem::Event(seq), false)>
@@ -306,7 +322,7 @@ fn MessageLine(
         format_px(line.y2),
         format_px(angle)
     );
-    let shape = if lost { "M-4 -4L4 4M4 -4L-4 4" } else { "M-7 -3.5L0 0L-7 3.5" };
+    let shape = if lost { CROSS_PATH } else { ARROWHEAD_PATH };
     let class = format!(
         "passage {color_class}{}{}",
         if lost { " lost" } else { "" },

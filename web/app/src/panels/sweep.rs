@@ -1,4 +1,9 @@
 //! Seed sweep: runs the scenario with many seeds and shows a grid of outcomes and failure counts.
+//!
+//! A seed is *untested* if its run never exercised an expected invariant, and *undecided*
+//! (`SeedStatus::Unknown`) if an expectation neither passed nor failed, as when the run stopped
+//! early. *Shrinking* reduces a failing scenario to a smaller one that still fails. The `Nemesis`
+//! control selects the random faults to inject.
 
 use std::rc::Rc;
 
@@ -263,7 +268,7 @@ fn SeedGrid(sweep: Sweep) -> impl IntoView {
             on:click=move |event: web_sys::MouseEvent| ensure_link(sweep, &event)
             on:keydown=move |event: web_sys::KeyboardEvent| move_focus(sweep, &event)
         >
-            <For each=move || cells.get() key=|cell| (cell.0, cell.1 as u8) let:cell>
+            <For each=move || cells.get() key=|(index, status)| (*index, *status as u8) let:cell>
                 {cell_view(cell)}
             </For>
         </ul>

@@ -1,4 +1,7 @@
 //! The verdict of each expectation, with its measured value and evidence.
+//!
+//! An expectation is an `expect` line of the scenario, and its evidence is a list of trace events.
+//! The simulation runs ahead of playback, so verdicts are masked until the playhead reaches them.
 
 use leptos::prelude::*;
 

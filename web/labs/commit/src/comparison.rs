@@ -1,9 +1,13 @@
 //! The metrics and summary used to compare commit protocols.
+//!
+//! Each cluster runs bank transfers under one protocol. `inconsistent-time` is the time during
+//! which the total balance was wrong.
 
 use shardlab_layout::comparison::{ComparedMetric, find_cells};
 use shardlab_layout::comparison_spec::{ComparisonSpec, REQUEST_COMPARISON, SummaryInput};
 
 pub(super) const TRANSFER_COMPARISON: ComparisonSpec = ComparisonSpec {
+    // The main table's metrics, each with its column header.
     primary: &[
         ("throughput", "commits"),
         ("p50", "p50"),
@@ -17,7 +21,8 @@ pub(super) const TRANSFER_COMPARISON: ComparisonSpec = ComparisonSpec {
     ..REQUEST_COMPARISON
 };
 
-/// Omits the latency ranking if the scenario is about something else, such as overselling.
+/// Omits the latency ranking if the scenario's expectations already distinguish the clusters or
+/// predict a violation, unless one of them is about `inconsistent-time`.
 fn summarize(input: &SummaryInput<'_>) -> Option<String> {
     let compares_protocols = input.expected.iter().any(|name| name == "inconsistent-time");
     let has_other_finding =

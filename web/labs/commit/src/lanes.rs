@@ -1,4 +1,4 @@
-//! Recent transfers, and a per-shard lock timeline for the selected one.
+//! Recent bank transfers, and a per-shard lock timeline for the selected one.
 
 use leptos::prelude::*;
 use shardlab_lab_commit::inspect::BankView;

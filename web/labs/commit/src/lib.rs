@@ -1,4 +1,7 @@
 //! Views of the atomic commit lab: accounts, locks and recent transfers.
+//!
+//! The lab simulates a bank whose accounts are spread over shards. An audit is a read of all
+//! balances, whose sum should never change.
 
 mod comparison;
 pub mod lanes;
@@ -15,6 +18,7 @@ use shardlab_ui::views::display::short_name;
 
 pub const UI: LabUi = LabUi {
     clusters: Session::clusters_of::<Process>,
+    // Each cluster is shown as an HTML panel instead of an SVG drawing.
     sheet: Some(|player, cluster, is_thumbnail| {
         view! { <BankPanel player cluster is_thumbnail /> }.into_any()
     }),
@@ -63,12 +67,14 @@ fn overview(player: Player, bank: &BankView, is_thumbnail: bool) -> impl IntoVie
         name if name == bank.protocol => name.to_owned(),
         name => format!("{name}: {}", bank.protocol),
     };
+    // `clock` names the timestamp source, if there is one.
     let title = bank.clock.iter().fold(title, |title, clock| format!("{title}, {clock}"));
     let accounts = || bank.shards.iter().flat_map(|shard| &shard.accounts);
     let class = match () {
         () if accounts().any(|account| account.in_doubt) || bank.observed_total != bank.total => {
             "fault"
         }
+        // Some protocols split one shared account across all shards; it must not be overdrawn.
         () if bank.deadlock.is_some()
             || bank.shared_account.is_some_and(|(remaining_stock, _)| remaining_stock < 0) =>
         {
@@ -106,7 +112,7 @@ fn node_button(player: Player, node: &BankNodeView) -> impl IntoView + use<> {
     let node_name = name.to_owned();
     let on_click = move |event: web_sys::MouseEvent| {
         event.stop_propagation();
-        player.select(SelectedItem::Node(node_name.clone()), false);
+        player.select(SelectedItem::Node(node_name.clone()), /* extend */ false);
     };
     view! {
         <button type="button" class="machine" class:off=!is_up data-role="bank-node" data-node=name.to_owned() on:click=on_click>

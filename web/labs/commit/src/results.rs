@@ -1,4 +1,7 @@
 //! Results: the bank's imbalance over time, and commit costs compared with published numbers.
+//!
+//! Each cluster is a bank that transfers money between accounts on different shards. The imbalance
+//! is how far the sum of the balances that a reader sees is from the correct total.
 
 use leptos::prelude::*;
 use shardlab_lab_commit::cost::{SPANNER_LATENCIES, TransferCost};
@@ -59,7 +62,8 @@ fn cost_row(cost: &TransferCost) -> [String; 4] {
             None => measured,
         }
     };
-    [cost.name.clone(), format_range(cost.shards), cell(0), cell(1)]
+    let (messages, forced_writes) = (cell(0), cell(1));
+    [cost.name.clone(), format_range(cost.shards), messages, forced_writes]
 }
 
 fn latency_rows(costs: &[TransferCost]) -> Vec<[String; 4]> {

@@ -23,7 +23,8 @@ pub fn IdDecoder(player: Player) -> impl IntoView {
     let decodings = Memo::new(move |_| text.with(|text| decode_id(text)));
     let is_empty = move || text.with(String::is_empty);
     let recent = player.watch(view_model::recent_ids);
-    // Buttons are keyed by group, so that they stay in place while new IDs are generated.
+    // `recent` holds a (name, latest ID) pair per cluster of generators. Buttons are keyed by
+    // cluster, so that they stay in place while new IDs are generated.
     let groups = move || recent.get().into_iter().map(|(name, _)| name).enumerate();
     let recent_button = move |(index, name): (usize, String)| {
         let fill_input = move |()| {
@@ -77,7 +78,7 @@ fn interpretation(decoded: &DecodedId, open: bool) -> impl IntoView + use<> {
             <ol class="bits" aria-hidden="true">
                 {decoded.fields.iter().enumerate().map(|(index, field)| view! {
                     <li class="bits-part" style=("flex-grow", field.bits.to_string()) style=("--hue", format!("var(--node-{})", index % 8 + 1))>
-                        // Omit the name if the field is too narrow for it.
+                        // Omit the name if the field is too narrow: a letter needs 0.4 bits.
                         <span>{if field.bits * 5 > field.name.len() as u32 * 2 { field.name } else { "" }}</span>
                     </li>
                 }).collect_view()}

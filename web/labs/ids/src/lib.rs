@@ -13,6 +13,7 @@ use shardlab_ui::player::session::Session;
 
 pub const UI: LabUi = LabUi {
     clusters: Session::clusters_of::<ids::Process>,
+    // A sheet shows a cluster as HTML instead of as a drawing of its nodes.
     sheet: Some(|player, cluster, is_thumbnail| {
         view! { <Generators player=player cluster=cluster is_thumbnail=is_thumbnail /> }.into_any()
     }),
@@ -26,7 +27,8 @@ pub const UI: LabUi = LabUi {
     ..LabUi::DEFAULT
 };
 
-/// One group of ID generators: its counters, its index leaves and each node's latest ID.
+/// One cluster of ID generators: its counters, the leaf pages of a B-tree index on its IDs, and
+/// each node's latest ID.
 #[component]
 fn Generators(player: Player, cluster: usize, is_thumbnail: bool) -> impl IntoView {
     let ids = player.watch(move |session| view_model::generators(session, cluster));
@@ -96,11 +98,12 @@ fn index_summary(ids: &GeneratorsView) -> String {
         unit::with_commas(ids.leaf_count),
         ids.page_capacity,
         unit::with_commas(ids.splits),
+        // `leaves_touched` is in millionths.
         unit::significant(ids.leaves_touched as f64 / 1e6)
     )
 }
 
-/// An SVG path with one bar per index leaf; its height is the fill factor.
+/// An SVG path in a 400 × 100 view box, with one bar per index leaf as high as its fill factor.
 fn leaf_bars(ids: &GeneratorsView) -> String {
     let width = 400.0 / ids.leaf_fill.len().max(1) as f64;
     let mut path = String::new();

@@ -1,4 +1,6 @@
 //! The table that compares all placement strategies on the same keys, measured in a worker.
+//!
+//! Each row is a *placement*: one `place` statement of the scenario, with its name and strategy.
 
 use leptos::prelude::*;
 
@@ -95,7 +97,7 @@ impl Comparison {
     /// The table as rows of cells, header first.
     fn lines(self) -> Vec<Vec<String>> {
         let mut lines = vec![vec!["name".to_owned(), "strategy".to_owned()]];
-        lines[0].extend(headings().iter().map(|heading| heading.0.to_owned()));
+        lines[0].extend(headings().into_iter().map(|(heading, _)| heading.to_owned()));
         for row in untrack(|| self.sorted_rows()) {
             let mut line = vec![row.name, row.strategy];
             line.extend(row.cells);
@@ -105,6 +107,7 @@ impl Comparison {
     }
 }
 
+/// The heading and tooltip of each metric column.
 fn headings() -> Vec<(&'static str, &'static str)> {
     COLUMNS.into_iter().chain([LOOKUP_COLUMN]).collect()
 }
@@ -147,6 +150,7 @@ pub fn Compare(player: Player) -> impl IntoView {
                     // Use the initial node count; later joins and leaves are already in the
                     // scenario.
                     let nodes = player.read(|session| {
+                        // Clusters declared with `place` are the precomputed ones.
                         let placements = session.scenario().stores().filter(|spec| spec.kind.lab().is_precomputed);
                         placements.map(|spec| spec.kind.capabilities().nodes(&spec.common) as usize).max()
                     });

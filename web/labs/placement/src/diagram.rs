@@ -2,6 +2,9 @@
 //!
 //! Nodes cycle through a small palette of hues. If a placement has too many nodes to draw
 //! individually, the shapes of each hue are merged into one SVG path.
+//!
+//! Each diagram shows an `AnalysisView`: where one strategy places the keys. The stage is the page
+//! area that holds the diagrams. Lengths are in pixels, and node shares in parts per million.
 
 use leptos::either::{Either, EitherOf4};
 use leptos::prelude::*;
@@ -23,6 +26,9 @@ const MAX_FLOW_LABELS: usize = 5;
 const MERGED_RING_HUES: usize = 8;
 const MAX_FLOWS: usize = 60;
 const MAX_TOKEN_LABELS: usize = 60;
+/// Approximate width of one character in a range's start key and in a node's name.
+const KEY_CHAR_WIDTH: f64 = 6.6;
+const NAME_CHAR_WIDTH: f64 = 7.4;
 
 /// Draws a placement's diagram without its nodes.
 pub(super) fn draw(
@@ -42,6 +48,7 @@ pub(super) fn draw(
         DiagramKind::Bars => EitherOf4::D(drop_target(geometry.frame)),
     }
 }
+/// The background of a diagram, which receives pointer gestures and dragged nodes.
 
 fn drop_target(frame: Rect) -> impl IntoView {
     view! {
@@ -115,7 +122,7 @@ fn ring_diagram(
     }
     let weights: Vec<f64> = placement.density.iter().map(|count| f64::from(*count)).collect();
     let max_density = weights.iter().copied().fold(0.0, f64::max);
-    let positions: Vec<u64> = placement.points.iter().map(|point| point.0).collect();
+    let positions: Vec<u64> = placement.points.iter().map(|(position, _)| *position).collect();
     let clip_id = format!("lens-{cluster}");
     let clip_url = format!("url(#{clip_id})");
     let frame = geometry.frame;
@@ -226,10 +233,11 @@ fn token_labels(
     geometry: &Geometry,
     radius: f64,
 ) -> impl IntoView + use<> {
+    let (center, _) = geometry.ring;
     let visible: Vec<_> = placement
         .points
         .iter()
-        .map(|(position, node)| (geometry.ring.0.polar(ring_angle(*position), radius), *node))
+        .map(|(position, node)| (center.polar(ring_angle(*position), radius), *node))
         .filter(|(point, _)| geometry.contains(*point))
         .take(MAX_TOKEN_LABELS + 1)
         .collect();
@@ -251,6 +259,7 @@ fn key_flows(
     geometry: &Geometry,
     center: Point,
 ) -> impl IntoView + use<> {
+    let (_, ring_radius) = geometry.ring;
     let max = placement.moves.iter().map(|(_, _, count)| *count).max().unwrap_or(0).max(1);
     let node_center = |name: &str| {
         let index = placement.nodes.iter().position(|node| node.name == name)?;
@@ -269,7 +278,8 @@ fn key_flows(
             if a == b {
                 return None;
             }
-            let chord = Chord::between(a, 12.0, b, 14.0, 3.0);
+            let (from_radius, to_radius, sideways_shift) = (12.0, 14.0, 3.0);
+            let chord = Chord::between(a, from_radius, b, to_radius, sideways_shift);
             let width = 1.0 + 7.0 * f64::from(*count) / f64::from(max);
             let middle = chord.at(0.5);
             // A label must not overlap a node.
@@ -278,7 +288,7 @@ fn key_flows(
             Some(view! {
                 <g class="survey-stream" data-role="survey-stream" data-count=*count>
                     <path class="stream-bed" d=chord.curved_path(center, 0.16) stroke-width=format_px(width)><title>{title}</title></path>
-                    {(geometry.has_labels && !too_many_to_label && rank < MAX_FLOW_LABELS && geometry.ring.1 > 90.0 && clears_nodes())
+                    {(geometry.has_labels && !too_many_to_label && rank < MAX_FLOW_LABELS && ring_radius > 90.0 && clears_nodes())
                         .then(|| svg_label("survey-count", middle.x, middle.y + 4.0, unit::count(f64::from(*count))))}
                 </g>
             })
@@ -370,7 +380,7 @@ fn ranges(
             placement.ranges.get(index).map(|range| range.node.0 as usize % ring::HUES)
         };
         let cells = paths_by_hue("survey-cells", &|hue| {
-            rects_path(bars, |point| owner(point) == Some(hue))
+            rects_path(bars, |index| owner(index) == Some(hue))
         });
         return Either::Left((drop_target(geometry.frame), cells));
     }
@@ -382,7 +392,7 @@ fn ranges(
         let title =
             format!("from {start}: {} keys on {name}", unit::with_commas(u64::from(range.keys)));
         let path = rects_path(&[*bar], |_| true);
-        let (count, max_chars) = (start.chars().count(), (bar.width / 6.6) as usize);
+        let (count, max_chars) = (start.chars().count(), (bar.width / KEY_CHAR_WIDTH) as usize);
         let tail: String =
             start.chars().skip(count.saturating_sub(max_chars.saturating_sub(1))).collect();
         let short_start = if count > max_chars { format!("…{tail}") } else { start.to_owned() };
@@ -430,7 +440,7 @@ pub(super) fn node_shape(
         });
     }
     let fits_labels = geometry.has_labels && frame.width > 15.0;
-    let fits_name = fits_labels && frame.width * 1.2 > 7.4 * load.name.chars().count() as f64;
+    let fits_name = fits_labels && frame.width * 1.2 > NAME_CHAR_WIDTH * load.name.chars().count() as f64;
     Either::Right(view! {
         <rect class="node-halo" x=format_px(frame.x - 3.0) y=format_px(frame.y - 3.0) width=format_px(frame.width + 6.0) height=format_px(frame.height + 6.0) rx="3"></rect>
         <rect class="survey-bar" x=format_px(frame.x) y=format_px(frame.y) width=format_px(frame.width) height=format_px(frame.height)></rect>

@@ -1,4 +1,4 @@
-//! The geometry of one placement: title, diagram, nodes and metrics.
+//! Screen layout of the panel that shows how one strategy distributes keys over nodes.
 
 use shardlab_lab_placement::view_model::AnalysisView;
 use shardlab_layout::placement_analysis::{self as placement_layout, MAX_CELLS, RingZoom};
@@ -7,7 +7,10 @@ use shardlab_layout::ring;
 use shardlab_layout::ring_layout::{self, RingGeometry};
 use shardlab_ui::player::session::NodeId;
 
+/// A ring with more nodes is drawn without node symbols.
 pub const MAX_RING_NODES: usize = 64;
+/// Fraction of the diagram's height for slots or ranges; the node bars get the rest.
+const PARTITION_HEIGHT_SHARE: f64 = 0.6;
 const TITLE_HEIGHT: f64 = 44.0;
 const METRICS_HEIGHT: f64 = 66.0;
 
@@ -20,8 +23,9 @@ pub enum DiagramKind {
         columns: usize,
         stride: usize,
     },
+    /// One bar per key range, sized by its key count.
     Ranges(Vec<Rect>),
-    /// Node bars only.
+    /// Only the bars that show each node's key count.
     Bars,
 }
 
@@ -84,7 +88,7 @@ impl Geometry {
                     }
                 }
             }
-            let ring_geometry = ring_layout::fit(inner, 0.0, &angles);
+            let ring_geometry = ring_layout::fit(inner, /* title_height */ 0.0, &angles);
             geometry.ring = ring_zoom.apply(ring_geometry.center, ring_geometry.radius);
             geometry.zoom = ring_zoom.zoom;
             let radius = ring_geometry.node_radius;
@@ -101,7 +105,7 @@ impl Geometry {
         }
         let label_height = if has_labels { 16.0 } else { 0.0 };
         let has_partitions = !placement.slot_owners.is_empty() || !placement.ranges.is_empty();
-        let partition_area = Rect { height: inner.height * 0.6 - label_height, ..inner };
+        let partition_area = Rect { height: inner.height * PARTITION_HEIGHT_SHARE - label_height, ..inner };
         if !placement.slot_owners.is_empty() {
             let stride = placement.slot_owners.len().div_ceil(MAX_CELLS);
             let columns = placement_layout::columns(
@@ -118,7 +122,7 @@ impl Geometry {
             };
             geometry.diagram = DiagramKind::Ranges(placement_layout::bars(&counts, range_area));
         }
-        let start = if has_partitions { inner.height * 0.6 + label_height } else { label_height };
+        let start = if has_partitions { inner.height * PARTITION_HEIGHT_SHARE + label_height } else { label_height };
         let node_area = Rect {
             y: inner.y + start,
             height: (inner.height - start - label_height).max(10.0),
@@ -133,7 +137,8 @@ impl Geometry {
     /// The point for a hash position, `inset` pixels inside the ring.
     #[must_use]
     pub fn ring_point(&self, position: u64, inset: f64) -> Point {
-        self.ring.0.polar(ring_angle(position), self.ring.1 - inset)
+        let (center, radius) = self.ring;
+        center.polar(ring_angle(position), radius - inset)
     }
 
     #[must_use]
@@ -151,6 +156,7 @@ pub fn index_of(placement: &AnalysisView, node: NodeId) -> Option<usize> {
     placement.nodes.iter().position(|load| load.node == node)
 }
 
+/// The node's color, as a CSS variable reference.
 #[must_use]
 pub fn hue(node: NodeId) -> String {
     format!("var(--node-{})", node.0 as usize % ring::HUES + 1)

@@ -1,4 +1,8 @@
 //! The inspector for a placement node: its keys, recent movement and actions.
+//!
+//! A *placement* is a cluster that only computes which node owns each key (placement analysis); its
+//! nodes are not simulated. A qualified node name includes the cluster, as in `a.n1`. Weights are
+//! stored in hundredths, and shares of the key space in millionths.
 
 use leptos::prelude::*;
 use web_sys::Event;

@@ -1,4 +1,7 @@
 //! Highlights the selected key's position, owner and replicas in each diagram.
+//!
+//! Each diagram shows a placement analysis (`AnalysisView`): the assignment of keys to nodes that
+//! one strategy computes.
 
 use leptos::prelude::*;
 use web_sys::PointerEvent;
@@ -40,8 +43,10 @@ pub(super) fn highlight(
         geometry.node_bounds.get(index).copied()
     };
     let owner = node_bounds(&location.owner);
+    // `position` is a ring position, a slot or a range index, depending on the diagram.
     let key_point = match &geometry.diagram {
-        DiagramKind::Ring(_) => Some(geometry.ring_point(location.position, 0.0)),
+        DiagramKind::Ring(_) => Some(geometry.ring_point(location.position, /* inset */ 0.0)),
+        // The grid has one cell for every `stride` slots.
         DiagramKind::SlotMap { frame, columns, stride } => {
             let cell_index = location.position as usize / stride;
             let rows = placement.slot_owners.len().div_ceil(*stride).div_ceil(*columns).max(1);
@@ -62,6 +67,7 @@ pub(super) fn highlight(
                 width=format_px(frame.width + padding * 2.0) height=format_px(frame.height + padding * 2.0) rx=format_px(corner_radius)></rect>
         }
     };
+    // Nodes are highlighted only while the diagram is not zoomed in.
     let show_owners = geometry.zoom <= 1.0;
     let center = geometry.frame.center().x;
     let caption = if location.owner.is_empty() {
@@ -85,7 +91,8 @@ pub(super) fn highlight(
     })
 }
 
-/// Selects the sampled key nearest to the pointer.
+/// Selects the sampled key nearest to the pointer on the ring around `center`. More keys are
+/// sampled as the zoom increases.
 pub(super) fn select_nearest(
     stage_state: StageState,
     cluster: usize,

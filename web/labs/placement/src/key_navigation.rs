@@ -1,5 +1,7 @@
 //! Keyboard navigation through a placement's keys. Each key is highlighted and announced with its
 //! position, owner and replicas.
+//!
+//! An `AnalysisView` describes how one placement strategy distributes the scenario's keys.
 
 use leptos::prelude::*;
 use web_sys::{FocusEvent, KeyboardEvent};
@@ -54,6 +56,7 @@ pub fn KeyNavigator(
     cluster: usize,
     layout: Memo<Option<PlacementLayout>>,
 ) -> impl IntoView {
+    // Recomputed when the scenario text changes.
     let keys = player.watch_text(move |session| {
         layout
             .read()

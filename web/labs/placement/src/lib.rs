@@ -1,4 +1,7 @@
 //! Views of the placement lab: one diagram per strategy, with moved keys and cost metrics.
+//!
+//! A *placement* (`AnalysisView`) is a cluster that assigns keys to nodes by one strategy, without
+//! simulating them. The *stage* is the page's drawing area, in which each placement has a frame.
 
 pub mod compare;
 pub mod diagram;
@@ -63,7 +66,7 @@ pub const UI: LabUi = LabUi {
 /// The placements at the current time, with their cluster indices.
 fn placements(player: Player) -> Memo<Vec<(usize, Arc<AnalysisView>)>> {
     player.shared_memo(|player| {
-        // A placement is too expensive to rebuild on every revision.
+        // Rebuilding is expensive, so do it only when the text or these cheap hashes change.
         let fingerprints = player.watch(view_model::fingerprints);
         player.watch_text(move |session| {
             let placements = fingerprints.with(|_| view_model::analyses(session));
@@ -252,6 +255,7 @@ pub fn PlacementDiagram(
     }
 }
 
+/// With more placements than this, their redraws are deferred.
 const MAX_SYNC_REDRAWS: usize = 6;
 
 /// A compact placement below this height shows labels only.
@@ -303,6 +307,7 @@ fn metric_labels(placement: &AnalysisView, geometry: &Geometry) -> impl IntoView
     let y = geometry.frame.y + geometry.frame.height;
     let total_keys = f64::from(placement.keys.max(1));
     let moved = placement.total_moved as f64 / total_keys;
+    // `total_expected` is the theoretical fraction of keys moved, in millionths.
     let expected = placement.total_expected as f64 / 1e6;
     let (bar_width, max) = ((geometry.frame.width - 60.0).min(220.0), moved.max(expected).max(1.0));
     let left = x - bar_width / 2.0;
@@ -315,6 +320,7 @@ fn metric_labels(placement: &AnalysisView, geometry: &Geometry) -> impl IntoView
         }
     }
     let load = format!("max/mean {}×", placement.balance.format());
+    // `fan_out` is in thousandths.
     let fan_out = unit::significant(f64::from(placement.fan_out) / 1e3);
     let bytes = unit::bytes(placement.routing_bytes as f64);
     let cost_lines = [
@@ -338,7 +344,9 @@ fn metric_labels(placement: &AnalysisView, geometry: &Geometry) -> impl IntoView
 }
 
 fn max_chars(width: f64) -> f64 {
-    (width - 20.0) / 6.9
+    const PADDING: f64 = 20.0;
+    const CHAR_WIDTH: f64 = 6.9;
+    (width - PADDING) / CHAR_WIDTH
 }
 
 fn truncate_to_width(text: String, width: f64) -> String {

@@ -7,7 +7,7 @@ use shardlab_layout::matrix::TransferMatrix;
 use shardlab_ui::player::Player;
 use shardlab_ui::views::matrix::{self, matrices};
 
-/// A titled matrix for each placement that has moved keys.
+/// A titled matrix for each placement (a cluster's assignment of keys) that has moved keys.
 fn to_matrices(moves: Memo<Vec<view_model::KeyMovement>>) -> Memo<Vec<(String, TransferMatrix)>> {
     let to_matrix = |moves: &view_model::KeyMovement| {
         let node_order: Vec<&str> = moves.nodes.iter().map(String::as_str).collect();
@@ -25,7 +25,7 @@ pub fn FinalMoves(player: Player) -> impl IntoView {
 /// The matrices at the current time.
 #[component]
 pub fn Moves(player: Player) -> impl IntoView {
-    // Moves change only when a placement does, which is far less often than the revision.
+    // Recompute only when the scenario text or a placement changes, not on every event.
     let placements = super::placements(player);
     let current_matrices = to_matrices(
         player.watch_text(move |session| placements.with(|_| view_model::moves(session))),

@@ -1,4 +1,7 @@
 //! The interactive nodes of a placement: one shape each, or a single control if there are too many.
+//!
+//! An `AnalysisView` describes how one placement strategy distributes keys over nodes. The *stage*
+//! is the area of the page that holds the diagrams.
 
 use leptos::either::Either;
 use leptos::prelude::*;
@@ -13,11 +16,14 @@ use crate::diagram::{self, paths_by_hue, rects_path};
 use crate::geometry::{Geometry, hue};
 use crate::{PlacementLayout, StageState, derive_from_layout, full_name, redraw};
 
+const MIN_HIGHLIGHT_WIDTH_PX: f64 = 14.0;
+
 #[component]
 pub fn Nodes(stage_state: StageState, layout: Memo<Option<PlacementLayout>>) -> impl IntoView {
     let is_merged =
         derive_from_layout(layout, move |placement, _| stage_state.has_too_many_nodes(placement));
     let count = derive_from_layout(layout, |_, geometry| {
+        // A zoomed ring has no selectable nodes.
         if geometry.zoom > 1.0 { 0 } else { geometry.node_bounds.len() }
     });
     let individual_count = Memo::new(move |_| if is_merged.get() { 0 } else { count.get() });
@@ -54,7 +60,7 @@ impl NodeAppearance {
             full_name: full_name(placement, &node.name),
             hue: hue(node.node),
             summary: format!("{keys} keys, {share} of the key space"),
-            highlighted: frame.width > 14.0
+            highlighted: frame.width > MIN_HIGHLIGHT_WIDTH_PX
                 && placement.moves.iter().any(|(_, to, _)| *to == node.name),
         })
     }
@@ -109,6 +115,8 @@ fn NodeMark(
             select_node(event.shift_key());
         }
     };
+    // Dragging the node off the diagram runs a `leave` statement.
+    let removes_node = true;
     Either::Right(view! {
         <g
             class=class
@@ -120,7 +128,7 @@ fn NodeMark(
             style=("--hue", hue)
             on:click=on_click
             on:keydown=on_keydown
-            on:pointerdown=move |event| drag_controller.start(&event, format!("leave {}", appearance.read_untracked().name), true)
+            on:pointerdown=move |event| drag_controller.start(&event, format!("leave {}", appearance.read_untracked().name), removes_node)
             on:pointermove=move |event| drag_controller.move_to(&event)
             on:pointerup=move |_| drag_controller.release(player)
         >
@@ -175,10 +183,9 @@ fn MergedNodes(stage_state: StageState, layout: Memo<Option<PlacementLayout>>) -
         select_node(nearest, event.shift_key());
     };
     let on_keydown = move |event: KeyboardEvent| {
-        select_node(
-            navigate(&event, selected.get_untracked(), names.with_untracked(Vec::len)),
-            false,
-        );
+        let index = navigate(&event, selected.get_untracked(), names.with_untracked(Vec::len));
+        let extend_selection = false;
+        select_node(index, extend_selection);
     };
     view! {
         <g

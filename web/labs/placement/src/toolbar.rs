@@ -1,4 +1,7 @@
 //! The placement toolbar: add a node, set the vnode count, zoom into rings.
+//!
+//! A placement is a cluster, declared by a `place` statement, that only assigns keys to nodes. The
+//! stage is the drawing area that shows them.
 
 use leptos::prelude::*;
 use web_sys::{Event, MouseEvent, PointerEvent};
@@ -16,18 +19,20 @@ pub fn PlacementToolbar(stage_state: StageState) -> impl IntoView {
     let player = stage_state.player;
     let drag_controller = stage_state.drag_controller;
     let name = player.watch_text(|session| session.next_node_name(None));
+    // `points` are ring tokens.
     let has_rings = Memo::new(move |_| {
         placements(player)
             .with(|placements| placements.iter().any(|(_, placement)| !placement.points.is_empty()))
     });
     let vnodes = player.watch_text(|session| session.option("place", "vnodes"));
     let join_statement = move || format!("join {}", name.get_untracked());
+    let removes_node = false;
     view! {
         <div class="bench" role="group" aria-label="Controls for all placements">
             <button type="button" class="button small bench-node" data-role="add-node"
                 title="Click, or drag onto a diagram"
                 on:click=move |_: MouseEvent| if !drag_controller.was_drag() { player.inject(&join_statement()) }
-                on:pointerdown=move |event: PointerEvent| drag_controller.start(&event, join_statement(), false)
+                on:pointerdown=move |event: PointerEvent| drag_controller.start(&event, join_statement(), removes_node)
                 on:pointermove=move |event: PointerEvent| drag_controller.move_to(&event)
                 on:pointerup=move |_: PointerEvent| drag_controller.release(player)
             >

@@ -17,6 +17,7 @@ use shardlab_ui::views::chart::Tables;
 
 pub const UI: LabUi = LabUi {
     clusters: Session::clusters_of::<quorum::Process>,
+    // The stage is the page's main drawing area.
     stage: |context| {
         cluster::ring_layers(context, |player, cluster, layout| {
             view! { <RingOverlay player=player cluster=cluster layout=layout /> }.into_any()
@@ -56,6 +57,7 @@ const LEGEND: [(MessageClass, &str); 5] = [
 #[component]
 pub fn KeyReplicas(player: Player) -> impl IntoView {
     let key_state = player.watch_text(move |session| {
+        // `watch_text` reruns when the scenario changes; this also reruns it during playback.
         player.throttled_revision.track();
         view_model::inspected_key_replicas(session, &player.lookup_key.read())
     });
@@ -123,7 +125,7 @@ fn replica_row(player: Player, replica: KeyReplicaView) -> impl IntoView {
     view! {
         <tr class=state data-role="copy" data-node=replica.name>
             <th scope="row">{rank}</th>
-            <td><button type="button" class="link" on:click=move |_| player.select(SelectedItem::Node(name.clone()), false)>{label}</button></td>
+            <td><button type="button" class="link" on:click=move |_| player.select(SelectedItem::Node(name.clone()), /* extend */ false)>{label}</button></td>
             <td>
                 <code>{contents}</code>
                 {(!notes.is_empty()).then(|| view! { <span class="copy-notes">{notes.join(", ")}</span> })}

@@ -9,11 +9,12 @@ use shardlab_lab_quorum::view_model::{self, MERKLE_LEAVES, MerkleDiffView};
 use shardlab_ui::player::Player;
 
 const MAX_PAIRS: usize = 12;
-/// Width and height.
+/// Width and height of a drawn leaf, in SVG units.
 const LEAF_SIZE: (u32, u32) = (4, 12);
 
 #[component]
 pub fn MerkleDiffs(player: Player) -> impl IntoView {
+    // Recomputed when the scenario text changes, and a few times a second during playback.
     let diffs = player.watch_text(move |session| {
         player.throttled_revision.track();
         view_model::tree_differences(session)

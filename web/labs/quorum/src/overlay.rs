@@ -38,9 +38,11 @@ pub fn RingOverlay(player: Player, cluster: usize, layout: Memo<ClusterLayout>) 
     let hints = Memo::new(move |_| {
         layout.with(|layout| {
             let line = |(hint, tooltip): (HintView, String)| {
+                // A mark is the circle that represents a node: its center and radius.
                 let (from, from_radius) = *layout.marks.get(&hint.holder.0)?;
                 let (to, to_radius) = *layout.marks.get(&hint.target.0)?;
                 let path = Chord::between(from, from_radius, to, to_radius, 0.0);
+                // A negative bend curves the line toward the ring's center.
                 let path = path.curved_path(layout.geometry.center, -0.3);
                 let label_position = from.lerp(to, 0.3).lerp(layout.geometry.center, 0.15);
                 Some(HintLine { path, label_position, count: hint.count, tooltip })
@@ -53,6 +55,7 @@ pub fn RingOverlay(player: Player, cluster: usize, layout: Memo<ClusterLayout>) 
         if key.is_empty() {
             return None;
         }
+        // `watch_text` reruns on scenario edits; this also follows playback, at a limited rate.
         player.throttled_revision.track();
         let key_state = view_model::key_replicas(session, cluster, &key)?;
         let replicas = key_state.copies.iter().filter(|replica| replica.preference_rank.is_some());

@@ -1,8 +1,8 @@
-//! The shape and labels of a replica on the stage.
+//! The shape and labels of a replica in the cluster diagram.
 
 use shardlab_lab_raft::view_model::{MembershipStatus, RaftRole, ReplicaView};
 use shardlab_layout::unit;
-use shardlab_ui::player::session::{NodeSnapshot, PowerState};
+use shardlab_ui::player::session::{NodeSnapshot, PowerState, Time};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ReplicaState {
@@ -83,7 +83,7 @@ pub struct ReplicaAppearance {
     pub name: String,
     pub state: ReplicaState,
     pub term: u32,
-    /// The vote in this term, unless the replica voted for itself.
+    /// Node ID of the candidate voted for in this term, unless the replica voted for itself.
     pub vote: Option<u32>,
     pub status: String,
     pub faults: String,
@@ -111,10 +111,7 @@ pub fn appearance(
         !members.any(|member| *member == replica.id)
     });
     let election_timer = replica.election_timer.filter(|_| node.power == PowerState::Up);
-    let to_micros =
-        |pair: (shardlab_ui::player::session::Time, shardlab_ui::player::session::Time)| {
-            (pair.0.0, pair.1.0)
-        };
+    let to_micros = |(start, end): (Time, Time)| (start.0, end.0);
     ReplicaAppearance {
         name: replica.name.clone(),
         state,

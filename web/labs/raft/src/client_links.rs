@@ -7,6 +7,11 @@ use shardlab_layout::chord::Chord;
 use shardlab_ui::cluster::layout::ClusterLayout;
 use shardlab_ui::player::Player;
 
+/// Pixels between the ends of a line and the node symbols.
+const CLIENT_GAP: f64 = 3.0;
+const REPLICA_GAP: f64 = 10.0;
+const NO_SIDEWAYS_SHIFT: f64 = 0.0;
+
 /// Clients that are drawn as one symbol also share their lines.
 #[component]
 pub fn ClientLinks(player: Player, layout: Memo<ClusterLayout>) -> impl IntoView {
@@ -15,9 +20,10 @@ pub fn ClientLinks(player: Player, layout: Memo<ClusterLayout>) -> impl IntoView
         layout.with(|layout| {
             let mut lines: Vec<(String, bool)> = clients.with(|clients| {
                 let links = clients.iter().filter_map(|client| {
+                    // `marks` holds the center and radius of each node's symbol, by node ID.
                     let (from, from_radius) = *layout.marks.get(&client.id.0)?;
                     let (to, to_radius) = *layout.marks.get(&client.target?.0)?;
-                    let chord = Chord::between(from, from_radius + 3.0, to, to_radius + 10.0, 0.0);
+                    let chord = Chord::between(from, from_radius + CLIENT_GAP, to, to_radius + REPLICA_GAP, NO_SIDEWAYS_SHIFT);
                     Some((chord.path(), client.pending_ops > 0))
                 });
                 links.collect()

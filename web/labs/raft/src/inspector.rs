@@ -27,7 +27,8 @@ pub(super) fn node(player: Player, node: &NodeSnapshot) -> Option<NodeDetails> {
     })
 }
 
-/// Raft-specific actions, in addition to those of every node.
+/// Raft-specific actions, in addition to those of every node. Each has a label, an icon name and
+/// the scenario statement that it adds.
 fn actions(
     node: &NodeSnapshot,
     replica: &ReplicaView,

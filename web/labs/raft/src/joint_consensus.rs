@@ -31,6 +31,7 @@ pub fn JointConsensus(
             let is_voter: Vec<bool> =
                 layout.storage_ids.iter().map(|id| voter_ids.contains(&NodeId(*id))).collect();
             let geometry = &layout.geometry;
+            // Replicas lie on an ellipse, whose x and y radii are `radius` and `band_width`.
             let inset = geometry.node_radius + if is_old_config { 19.0 } else { 11.0 };
             membership_path(
                 geometry.center,

@@ -1,4 +1,6 @@
 //! Views of the Raft lab: replicas, messages in flight and logs.
+//!
+//! The *stage* is the area in which clusters are drawn. Each cluster is one Raft group.
 
 pub mod appearance;
 pub mod cell;
@@ -83,6 +85,9 @@ pub const UI: LabUi = LabUi {
 
 /// Labels are abbreviated below this width.
 const NARROW_WIDTH: f64 = 300.0;
+/// Below this width, the status line omits the leader's term.
+const MIN_WIDTH_FOR_TERM: f64 = 200.0;
+const TITLE_CHAR_WIDTH: f64 = 9.6;
 
 const LEGEND: [(MessageClass, &str); 6] = [
     (MessageClass::Request, "request"),
@@ -132,13 +137,14 @@ pub fn GroupView(
         replicas(player).with(|replicas| status_line(replicas, cluster, frame.get().width))
     });
     let is_narrow = Memo::new(move |_| frame.get().width < NARROW_WIDTH);
-    let max_chars = Memo::new(move |_| (frame.get().width / 9.6) as u32);
+    let max_chars = Memo::new(move |_| (frame.get().width / TITLE_CHAR_WIDTH) as u32);
     let title = Memo::new(move |_| match name.get().filter(|name| !name.is_empty()) {
         Some(name) if is_narrow.get() => unit::truncate(name, f64::from(max_chars.get())),
         Some(name) => format!("{name} · raft"),
         None => "raft".to_owned(),
     });
     let is_compact = Memo::new(move |_| frame.get().height < COMPACT_HEIGHT);
+    // The (x, y) of the drawing's top center. Unless compact, the title sits above a status line.
     let title_anchor =
         Memo::new(move |_| layout.with(|layout| (layout.geometry.center.x, layout.geometry.top)));
     let title_y =
@@ -157,6 +163,7 @@ pub fn GroupView(
             <joint_consensus::JointConsensus player=player cluster=cluster layout=layout is_thumbnail=is_thumbnail />
             <client_links::ClientLinks player=player layout=layout />
             <PartitionLines player=player layout=layout />
+            // `InnerNodes` draws the clients inside the circle of replicas.
             <InnerNodes player=player layout=layout thumbnail=is_thumbnail />
             <MessageMarks player=player layout=layout thumbnail=is_thumbnail />
             <For each=move || layout.with(|layout| layout.storage_ids.clone()) key=|id| *id let:id>
@@ -172,7 +179,7 @@ fn status_line(replicas: &[ReplicaView], cluster: usize, width: f64) -> String {
     let leaders: Vec<&ReplicaView> = members().filter(|replica| replica.is_leader()).collect();
     let mut text = match leaders.as_slice() {
         [] => "no leader".to_owned(),
-        [leader] if width < 200.0 => return format!("leader {}", short_name(leader)),
+        [leader] if width < MIN_WIDTH_FOR_TERM => return format!("leader {}", short_name(leader)),
         [leader] => format!("leader {}, term {}", short_name(leader), leader.term),
         leaders => {
             let join = |describe: &dyn Fn(&ReplicaView) -> String| {
@@ -199,7 +206,7 @@ fn status_line(replicas: &[ReplicaView], cluster: usize, width: f64) -> String {
 }
 
 /// The replica whose configuration is shown: the newest leader, else the one with the highest term
-/// and longest log.
+/// and longest log. Replicas that are down have no role and are skipped.
 #[must_use]
 pub fn membership_source(replicas: &[ReplicaView], cluster: usize) -> Option<&ReplicaView> {
     let members = replicas

@@ -23,6 +23,14 @@ const MAX_COLUMNS: u64 = 32;
 /// Columns shown past the end of the leader's log.
 const MAX_TAIL_COLUMNS: u64 = 12;
 const MIN_WIDTH_FOR_ADD_BUTTON: f64 = 150.0;
+// Horizontal sizes, in pixels.
+const NARROW_GROUP_WIDTH: f64 = 480.0;
+/// Width that is unavailable to cells, mainly for the node names.
+const ROW_HEADER_WIDTH: f64 = 80.0;
+const CELL_GAP: f64 = 2.0;
+const MIN_CELL_WIDTH: f64 = 24.0;
+const MAX_CELL_WIDTH: f64 = 88.0;
+const MIN_CELL_WIDTH_FOR_COMMANDS: u32 = 64;
 
 /// The index range shown in every row.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -89,7 +97,8 @@ pub fn Logs(
             replicas.iter().find(|replica| replica.id.0 == id).map(|replica| replica.name.clone())
         });
         if let Some(name) = name {
-            player.select(SelectedItem::LogEntry { node: name, index }, false);
+            let extend_selection = false;
+            player.select(SelectedItem::LogEntry { node: name, index }, extend_selection);
         }
     };
     let on_keydown = move |event: KeyboardEvent| {
@@ -109,15 +118,17 @@ pub fn Logs(
             })
         })
     });
+    // `split_frame` returns the areas of the group's drawing and of the log grid.
     let grid_frame = move || split_frame(frame.get(), ids.with(Vec::len)).1;
     let has_room = Memo::new(move |_| grid_frame().height >= 1.0);
     // With few columns, cells are wide enough to show their commands.
     let column_width = Memo::new(move |_| {
         let log_range = log_range.get();
         let columns = (log_range.last_index + 1 - log_range.first_index) as f64;
-        ((grid_frame().width - 80.0) / columns - 2.0).clamp(24.0, 88.0) as u32
+        let available = (grid_frame().width - ROW_HEADER_WIDTH) / columns - CELL_GAP;
+        available.clamp(MIN_CELL_WIDTH, MAX_CELL_WIDTH) as u32
     });
-    let show_commands = Memo::new(move |_| column_width.get() >= 64);
+    let show_commands = Memo::new(move |_| column_width.get() >= MIN_CELL_WIDTH_FOR_COMMANDS);
     let window_caption = move || {
         log_range.with(|log_range| {
             shardlab_layout::replica_group::window_caption(
@@ -135,9 +146,9 @@ pub fn Logs(
     view! {
         <div
             class="group-tools"
-            class:narrow=move || group_frame().width < 480.0
+            class:narrow=move || group_frame().width < NARROW_GROUP_WIDTH
             style:display=move || if group_frame().width < MIN_WIDTH_FOR_ADD_BUTTON { "none" } else { "block" }
-            style:left=move || format!("{}px", format_px(group_frame().x + if group_frame().width < 480.0 { 4.0 } else { 12.0 }))
+            style:left=move || format!("{}px", format_px(group_frame().x + if group_frame().width < NARROW_GROUP_WIDTH { 4.0 } else { 12.0 }))
             style:top=move || format!("{}px", format_px(group_frame().y + 8.0))
         >
             <Button label="Add a node" icon="plus" class="small" data_role="group-add" on_press=add_node />

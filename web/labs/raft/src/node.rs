@@ -1,5 +1,5 @@
-//! A replica on the stage. Shape shows its role, hue its term, an arc its election timer and an
-//! arrow its vote.
+//! The symbol ("mark") of a replica in the cluster drawing. Shape shows its role, hue its term, an
+//! arc its election timer and an arrow its vote.
 
 use leptos::prelude::*;
 use web_sys::{KeyboardEvent, MouseEvent};
@@ -18,6 +18,7 @@ use shardlab_ui::views::badge::Badge;
 use shardlab_ui::views::display;
 use shardlab_ui::views::gauge::Gauge;
 
+/// Cycles through the stylesheet's eight node colors.
 #[must_use]
 pub fn term_hue(term: u32) -> String {
     format!("var(--node-{})", term.saturating_sub(1) % 8 + 1)
@@ -74,7 +75,8 @@ pub fn ReplicaMark(
     let center_and_radius = Memo::new(move |_| {
         layout.with(|layout| layout.marks.get(&id).copied().unwrap_or_default())
     });
-    let radius = Memo::new(move |_| center_and_radius.get().1);
+    let center = move || center_and_radius.with(|&(center, _)| center);
+    let radius = Memo::new(move |_| center_and_radius.with(|&(_, radius)| radius));
     let node_position = Memo::new(move |_| {
         layout.with(|layout| {
             let index = layout.storage_ids.iter().position(|other| *other == id)?;
@@ -165,7 +167,7 @@ pub fn ReplicaMark(
             role=(!is_thumbnail).then_some("button")
             tabindex=(!is_thumbnail).then_some("0")
             aria-pressed=move || (!is_thumbnail).then(|| is_selected.get().to_string())
-            style:transform=move || format!("translate({}px,{}px)", format_px(center_and_radius.get().0.x), format_px(center_and_radius.get().0.y))
+            style:transform=move || format!("translate({}px,{}px)", format_px(center().x), format_px(center().y))
             style=("--hue", move || term_hue(term.get()))
             on:click=on_click
             on:keydown=on_keydown

@@ -23,6 +23,7 @@ fn guarantee(mode: ReadMode) -> (&'static str, bool) {
 
 #[component]
 pub fn ReadGuarantees(player: Player) -> impl IntoView {
+    // Each Raft cluster's name and default read mode; depends only on the scenario text.
     let modes = player.watch_text(view_model::read_modes);
     let metrics = player.final_metrics();
     let row = |(name, mode): &(String, ReadMode), metrics: &[MetricView]| {

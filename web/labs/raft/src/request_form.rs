@@ -11,12 +11,13 @@ use shardlab_ui::views::event::EventList;
 const OPERATIONS: [&str; 6] = ["put", "get", "cas", "append", "delete", "scan"];
 
 const MAX_EVENTS: usize = 6;
+const MAX_LISTED_CLIENTS: usize = 20;
 
 #[component]
 pub fn RequestForm(player: Player) -> impl IntoView {
     let clients = player.watch(clients);
     let dropdown_client = RwSignal::new(String::new());
-    // A client selected on the stage overrides the drop-down.
+    // A client selected on the stage (the drawing of the cluster) overrides the drop-down.
     let client = Memo::new(move |_| {
         let clients = clients.get();
         let stage_selection = player.selection.with(|stage_selection| {
@@ -46,14 +47,12 @@ pub fn RequestForm(player: Player) -> impl IntoView {
             "scan" => format!("scan {key} 10"),
             verb => format!("{verb} {key}"),
         };
-        let read_mode_clause =
-            Some(read_mode.get_untracked()).filter(|read_mode_clause| !read_mode_clause.is_empty());
-        let read_mode_clause =
-            read_mode_clause.filter(|_| verb.with_untracked(|verb| verb == "get"));
-        let read_mode_clause = read_mode_clause
-            .map_or_else(String::new, |read_mode_clause| format!(" by {read_mode_clause}"));
+        let mode = read_mode.get_untracked();
+        let has_mode = !mode.is_empty() && verb.with_untracked(|verb| verb == "get");
+        let read_mode_clause = if has_mode { format!(" by {mode}") } else { String::new() };
         player.inject(&format!("{}: {operation}{read_mode_clause}", client.get_untracked()));
     };
+    // `watch_text` reruns only on scenario edits; `throttled_revision` adds playback progress.
     let state = player.watch_text(move |session| {
         player.throttled_revision.track();
         view_model::client(session, &client.read())
@@ -93,7 +92,7 @@ pub fn RequestForm(player: Player) -> impl IntoView {
 fn clients(session: &Session) -> Vec<String> {
     let clients = view_model::clients(session);
     let mut names: Vec<String> = clients.iter().map(|client| session.name(client.id)).collect();
-    names.truncate(20);
+    names.truncate(MAX_LISTED_CLIENTS);
     if names.is_empty() {
         let has_multiple_clusters = session.scenario().clusters.len() > 1;
         let first = session.clusters_of::<raft::Process>().into_iter().next();
@@ -107,6 +106,7 @@ fn clients(session: &Session) -> Vec<String> {
 
 fn read_modes() -> Vec<String> {
     let keywords = raft::keywords::READ_MODES.iter().map(|(keyword, _)| match *keyword {
+        // A bounded-staleness read needs a bound.
         "within" => "within 500ms".to_owned(),
         keyword => keyword.to_owned(),
     });
@@ -126,7 +126,7 @@ fn field(label: &'static str, role: &'static str, value: RwSignal<String>) -> im
     }
 }
 
-/// A labelled drop-down list. The empty option stands for the store's default.
+/// A labelled drop-down list. The empty option stands for the cluster's default.
 #[component]
 fn Select(
     label: &'static str,

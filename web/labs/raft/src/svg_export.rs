@@ -1,4 +1,7 @@
 //! Converts the HTML log grid to SVG for image export.
+//!
+//! The grid has one row per Raft node: its name, its log entries, and marks for the leader's
+//! `matchIndex` and `nextIndex`. A legend and a caption accompany it.
 
 use leptos::prelude::window;
 use std::fmt::Write as _;
@@ -68,6 +71,7 @@ fn write_element(
     };
     let class = element.class_name();
     if class.contains("log-next") {
+        // The `nextIndex` mark is a triangle, which CSS draws as a bottom border.
         let (bottom, middle) = (y + height, x + width / 2.0);
         let color = css_value("border-bottom-color");
         let _ = write!(
@@ -113,6 +117,7 @@ fn write_element(
         return;
     }
     let font_size = css_length("font-size", 11.0);
+    // A legend label starts 18 px in, after its color swatch.
     let (left, anchor) = match () {
         () if class.contains("log-name") => (x, "start"),
         () if class.contains("log-key") => (x + 18.0, "start"),
@@ -122,6 +127,7 @@ fn write_element(
         svg,
         "<text x=\"{}\" y=\"{}\" text-anchor=\"{anchor}\" style=\"fill:{};font-family:{};font-size:{}px;font-weight:{}\">{text}</text>",
         format_px(left),
+        // The baseline that centers the text in the element's top 20 px.
         format_px(y + height.min(20.0) / 2.0 + font_size * 0.36),
         css_value("color"),
         css_value("font-family").replace('"', "'"),

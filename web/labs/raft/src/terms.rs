@@ -10,6 +10,10 @@ use shardlab_ui::player::session::LeaderTermView;
 use shardlab_ui::player::{Player, SelectedItem};
 use shardlab_ui::views::display::short_name;
 
+const CHAR_WIDTH_PX: f64 = 7.0;
+const LABEL_PADDING_PX: f64 = 10.0;
+const MIN_BAR_WIDTH_PX: f64 = 2.0;
+
 #[component]
 pub fn TermLane(
     player: Player,
@@ -44,12 +48,13 @@ fn term_bar(
     let until = term.until.map_or(end, |until| until.0);
     let left = scale.x(term.from.0).clamp(0.0, scale.width);
     let right = scale.x(until).clamp(0.0, scale.width);
+    // Skip terms outside the visible time range.
     if right - left < 0.5 && !scale.contains(term.from.0) {
         return None;
     }
     let name = short_name(&term.name).to_owned();
     let text = format!("{name} · {}", term.term);
-    let label_fits = right - left > text.chars().count() as f64 * 7.0 + 10.0;
+    let label_fits = right - left > text.chars().count() as f64 * CHAR_WIDTH_PX + LABEL_PADDING_PX;
     let duration = unit::time(until.saturating_sub(term.from.0) as f64);
     let title = format!(
         "{}: {} is leader of term {} for {duration}",
@@ -72,7 +77,7 @@ fn term_bar(
             tabindex="-1"
             title=title
             style:left=format!("{}px", format_px(left))
-            style:width=format!("{}px", format_px((right - left).max(2.0)))
+            style:width=format!("{}px", format_px((right - left).max(MIN_BAR_WIDTH_PX)))
             style=("--hue", term_hue(term.term))
             on:click=seek
         >

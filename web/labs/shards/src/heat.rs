@@ -1,4 +1,7 @@
 //! Heat maps of load per shard or key range over time, with migrations and region boundaries.
+//!
+//! A region is a shard that holds a key range. Rows are shards or key ranges; columns are intervals
+//! of time. `Player::watch_text` memoizes a query that depends only on the scenario text.
 
 use leptos::prelude::*;
 use shardlab_lab_shards::heat::{HeatArea, HeatCell, HeatMap, HeatRow};
@@ -13,8 +16,9 @@ use super::selection::{HeatSelection, SelectionDetails, SelectionFrame};
 
 const MAX_COLUMNS: usize = 48;
 const MAX_ROWS: usize = 32;
-/// Width and height in SVG units.
-const CELL_SIZE: (usize, usize) = (10, 12);
+/// In SVG units.
+const CELL_WIDTH: usize = 10;
+const CELL_HEIGHT: usize = 12;
 /// Includes shade 0, for empty cells.
 const SHADES: u32 = 6;
 
@@ -78,7 +82,7 @@ fn MetricButtons(metric: RwSignal<HeatMetric>) -> impl IntoView {
     view! { <div class="button-row">{buttons.into_iter().collect_view()}</div> }
 }
 
-/// The heat maps in the results.
+/// One heat map per sharded store, for the charts in the results panel.
 #[component]
 pub(crate) fn Charts(player: Player) -> impl IntoView {
     let metric = RwSignal::new(HeatMetric::All);
@@ -107,6 +111,7 @@ fn StoreChart(player: Player, cluster: usize, metric: RwSignal<HeatMetric>) -> i
 }
 
 fn to_chart(map: &HeatMap, metric: HeatMetric) -> HeatMapData {
+    // The total waiting time divided by the length of the interval is the mean queue length.
     let (unit, divisor) = if metric == HeatMetric::Queue {
         ("waiting", map.bucket_width.0)
     } else {
@@ -126,7 +131,7 @@ fn to_chart(map: &HeatMap, metric: HeatMetric) -> HeatMapData {
     }
 }
 
-/// The interactive heat maps beside the stage.
+/// The heat maps in the side panel, which support selection and zooming.
 #[component]
 pub(crate) fn HeatPanel(player: Player) -> impl IntoView {
     let metric = RwSignal::new(HeatMetric::All);
@@ -168,7 +173,7 @@ fn StoreHeat(player: Player, cluster: usize, metric: RwSignal<HeatMetric>) -> im
 fn heat_svg(map: &HeatMap, metric: HeatMetric) -> impl IntoView + use<> {
     let max = map.rows.iter().flat_map(|row| &row.counts).map(|cell| metric.value(*cell)).max();
     let max = max.unwrap_or(0);
-    let (width, height) = (map.columns() * CELL_SIZE.0, map.rows.len() * CELL_SIZE.1);
+    let (width, height) = (map.columns() * CELL_WIDTH, map.rows.len() * CELL_HEIGHT);
     let shades = (1..SHADES).map(|shade| {
         view! { <path class=format!("heat-{shade}") d=cells_path(map, metric, max, shade)></path> }
     });
@@ -182,7 +187,7 @@ fn heat_svg(map: &HeatMap, metric: HeatMetric) -> impl IntoView + use<> {
 }
 
 fn time_to_x(map: &HeatMap, at: Time) -> f64 {
-    (at.0 as f64 - map.from.0 as f64) * CELL_SIZE.0 as f64 / map.bucket_width.0 as f64
+    (at.0 as f64 - map.from.0 as f64) * CELL_WIDTH as f64 / map.bucket_width.0 as f64
 }
 
 /// A logarithmic scale: each shade doubles the previous one.
@@ -199,9 +204,9 @@ fn cells_path(map: &HeatMap, metric: HeatMetric, max: u64, target_shade: u32) ->
     for (y, row) in map.rows.iter().enumerate() {
         for (x, count) in row.counts.iter().enumerate() {
             if shade(metric.value(*count), max) == target_shade {
-                let (left, top) = (x * CELL_SIZE.0, y * CELL_SIZE.1);
+                let (left, top) = (x * CELL_WIDTH, y * CELL_HEIGHT);
                 path +=
-                    &format!("M{left} {top}h{}v{}h-{}z", CELL_SIZE.0, CELL_SIZE.1 - 1, CELL_SIZE.0);
+                    &format!("M{left} {top}h{}v{}h-{}z", CELL_WIDTH, CELL_HEIGHT - 1, CELL_WIDTH);
             }
         }
     }
@@ -214,7 +219,7 @@ fn migrations_path(map: &HeatMap) -> String {
     for (y, row) in map.rows.iter().enumerate() {
         for at in &row.moves {
             let x = time_to_x(map, *at);
-            path += &format!("M{x:.1} {}v{}", y * CELL_SIZE.1, CELL_SIZE.1 - 1);
+            path += &format!("M{x:.1} {}v{}", y * CELL_HEIGHT, CELL_HEIGHT - 1);
         }
     }
     path
@@ -224,7 +229,8 @@ fn migrations_path(map: &HeatMap) -> String {
 fn boundaries_path(map: &HeatMap, width: usize) -> String {
     let mut path = String::new();
     for boundary in &map.boundaries {
-        let y = f64::from(boundary.position) * CELL_SIZE.1 as f64 / 1_000.0;
+        // `position` is in thousandths of a row.
+        let y = f64::from(boundary.position) * CELL_HEIGHT as f64 / 1_000.0;
         let end = boundary.until.map_or(width as f64, |until| time_to_x(map, until));
         path += &format!("M{:.1} {y:.1}H{end:.1}", time_to_x(map, boundary.from));
     }

@@ -1,4 +1,6 @@
 //! User-visible text for the sharding lab.
+//!
+//! A *store* is one sharded cluster, and a *tile* is a shard as drawn inside one replica group.
 
 use std::collections::BTreeSet;
 
@@ -91,6 +93,7 @@ pub fn locks(tile: &ShardTile) -> Option<String> {
 /// A region's key range, and its size and load.
 #[must_use]
 pub fn region(region: &RegionView) -> (String, String) {
+    // The range is the first key and the next region's first key; empty means unbounded.
     let keys = match (region.keys.0.as_str(), region.keys.1.as_str()) {
         ("", "") => "all keys".to_owned(),
         ("", next) => format!("before {next}"),
@@ -148,7 +151,8 @@ pub fn migration_summary(migration: &MigrationView) -> String {
     let (keys, bytes) = migration.size;
     let size =
         format!("{}, {}", unit::format_value(keys as f64, "keys"), unit::bytes(bytes as f64));
-    let size = match migration.verified {
+    let (checksum_matched, mismatches) = migration.verified;
+    let size = match (checksum_matched, mismatches) {
         (false, 0) => size,
         (true, 0) => format!("{size}, verified"),
         (false, _) => format!("checksum mismatch; {size}"),
@@ -230,7 +234,11 @@ pub fn waits(migration: &MigrationView) -> String {
 /// The longest time that a completed migration made a key unavailable, in microseconds.
 fn longest_unavailability(store: &ShardedStoreView) -> Option<u64> {
     let moves = store.configurations.iter().flat_map(|it| &it.moves).filter(|it| it.is_done);
-    moves.map(|it| it.downtime.max(it.waits.1).0).max()
+    let unavailability = moves.map(|migration| {
+        let (_, longest_key_wait) = migration.waits;
+        migration.downtime.max(longest_key_wait).0
+    });
+    unavailability.max()
 }
 
 /// Explains which store had the shortest unavailability; `None` if all use the same strategy.
@@ -343,6 +351,7 @@ mod tests {
             };
             store.groups.iter().flat_map(group_locks).collect::<String>()
         };
+        // Before the lock, while it is held, after the split, after the move and after its release.
         let all = [800, 1_080, 1_250, 1_900, 2_400].map(|millis| locks_at(text, millis));
         assert_eq!(all, ["", "g1 s0: x locked", "g1 s1: x locked", "g2 s1: x locked", ""]);
         assert_eq!(locks_at(&format!("{text}bug split-loses-locks"), 1_250), "");

@@ -1,4 +1,7 @@
 //! Views of the sharding lab: replica groups, machines and configuration history.
+//!
+//! A cluster is rendered as a *sheet*, an HTML panel, with one *tile* per shard of each group.
+//! Buttons act through `Player::inject`, which adds a scenario statement at the current time.
 
 pub mod heat;
 pub mod history;
@@ -55,6 +58,7 @@ pub const UI: LabUi = LabUi {
         "adopted",
         "leader",
     ],
+    // "Run until" matches these terms against an event's kind instead of its text.
     event_kinds: &["leader", "candidate", "follower", "members"],
     has_live_metrics: true,
     comparison: Some(&MIGRATION_METRICS),
@@ -64,6 +68,7 @@ pub const UI: LabUi = LabUi {
 
 const MIGRATION_METRICS: ComparisonSpec = ComparisonSpec {
     primary: &[
+        // Each entry is a metric name and its label.
         ("shard-downtime", "shard downtime"),
         ("key-downtime", "key downtime"),
         ("p99", "p99"),
@@ -164,6 +169,7 @@ impl GroupAction {
         group: &ShardGroupView,
         selected_shard: Option<String>,
     ) -> Option<Self> {
+        // `is_member` means that the group belongs to the latest configuration.
         let shard = selected_shard
             .filter(|shard| group.is_member && group.tiles.iter().all(|tile| tile.shard != *shard));
         let command = match &shard {
@@ -252,6 +258,7 @@ fn tile(
     let content = view! {
         {shard.clone()}
         {labels::migration_hint(tile).map(|hint| view! { <small>{hint}</small> })}
+        // Under range sharding, `region` describes the shard's key range.
         {tile.region.as_ref().filter(|_| !is_thumbnail).map(labels::region).map(|(keys, size_and_load)| view! {
             <small data-role="region">{keys}<br/>{size_and_load}</small>
         })}
@@ -278,12 +285,14 @@ fn machine(player: Player, machine: &ShardMachineView) -> impl IntoView + use<> 
     let name = machine.name.clone();
     let on_click = move |event: web_sys::MouseEvent| {
         event.stop_propagation();
-        player.select(SelectedItem::Node(name.clone()), false);
+        let extend_selection = false;
+        player.select(SelectedItem::Node(name.clone()), extend_selection);
     };
     let replicas = machine.replicas.iter().map(|replica| {
         let group = if machine.is_controller { "controller".to_owned() } else { replica.group.clone() };
         view! { <span class="replica" class:leads=replica.is_leader>{group}{replica.is_leader.then(|| view! { <span class="hidden-words">" leader"</span> })}</span> }
     });
+    // `is_drained` is `None` if replicas cannot move, in which case there is no button.
     let drain = machine.is_drained.map(|is_drained| {
         let (command, label) = if is_drained { ("undrain", "Undrain") } else { ("drain", "Drain") };
         let (command, accessible_label) = (format!("{command} {}", machine.name), format!("{label} {}", machine.name));

@@ -1,4 +1,7 @@
-//! The monitoring panel: gauges, their history and thresholds, and recent alerts.
+//! The sharded store's monitoring panel: gauges, their history and thresholds, and recent alerts.
+//!
+//! `Player` controls the playback of a simulation. Its `watch` memoizes a query of the simulation,
+//! and `watch_text` one that depends only on the scenario text. Clusters are identified by index.
 
 use leptos::prelude::*;
 use shardlab_lab_shards::monitor::{GAUGES, GaugeSample, MIGRATION_RATE, alerts};

@@ -17,15 +17,16 @@ use web_sys::{KeyboardEvent, MouseEvent};
 const MAX_FRAME: Rect = Rect { x: 0.0, y: 0.0, width: 560.0, height: 280.0 };
 const MIN_WIDTH: f64 = 240.0;
 
+/// `InnerNodes` draws the clients and controllers inside the circle of machines.
 #[component]
 pub(crate) fn NetworkDiagram(player: Player, cluster: usize) -> impl IntoView {
     let container = NodeRef::<html::Div>::new();
     let size = use_element_size(container);
-    let frame = Memo::new(move |_| Rect {
-        width: size.get().0.clamp(MIN_WIDTH, MAX_FRAME.width),
-        ..MAX_FRAME
+    let frame = Memo::new(move |_| {
+        let (container_width, _) = size.get();
+        Rect { width: container_width.clamp(MIN_WIDTH, MAX_FRAME.width), ..MAX_FRAME }
     });
-    let layout = ClusterLayout::watch(player, cluster, frame, true);
+    let layout = ClusterLayout::watch(player, cluster, frame, /* thumbnail */ true);
     view! {
         <div class="wires-place" node_ref=container><svg class="wires" width=move || format_px(frame.get().width) height=format_px(MAX_FRAME.height) role="group" aria-label="Machines and messages in flight" data-role="wires">
             <PartitionLines player=player layout=layout />
@@ -55,6 +56,8 @@ fn Machine(player: Player, layout: Memo<ClusterLayout>, id: u32) -> impl IntoVie
     let center_and_radius = Memo::new(move |_| {
         layout.with(|layout| layout.marks.get(&id).copied().unwrap_or_default())
     });
+    let center = move || center_and_radius.get().0;
+    let radius = move || center_and_radius.get().1;
     let is_selected = move || player.is_selected(&SelectedItem::Node(name()));
     let on_click = move |event: MouseEvent| {
         event.stop_propagation();
@@ -77,14 +80,14 @@ fn Machine(player: Player, layout: Memo<ClusterLayout>, id: u32) -> impl IntoVie
             role="button"
             tabindex="0"
             aria-label=label
-            style:transform=move || format!("translate({}px,{}px)", format_px(center_and_radius.get().0.x), format_px(center_and_radius.get().0.y))
+            style:transform=move || format!("translate({}px,{}px)", format_px(center().x), format_px(center().y))
             style=("--hue", hue)
             on:click=on_click
             on:keydown=on_keydown
         >
             <title>{label}</title>
-            <circle class="node-halo" r=move || format_px(center_and_radius.get().1 + 6.0)></circle>
-            <circle class="node-disk" r=move || format_px(center_and_radius.get().1)></circle>
+            <circle class="node-halo" r=move || format_px(radius() + 6.0)></circle>
+            <circle class="node-disk" r=move || format_px(radius())></circle>
             <text class="node-name" text-anchor="middle" dy="0.36em">
                 {move || display::short_name(&name()).to_owned()}
             </text>

@@ -1,4 +1,6 @@
 //! Selection of heat map cells, to zoom in or list their operations.
+//!
+//! The map's columns are time intervals, and its rows are ranges of shards or keys.
 
 use leptos::prelude::*;
 use shardlab_lab_shards::heat::{HeatArea, HeatMap, RowRange};
@@ -11,6 +13,8 @@ use wasm_bindgen::JsCast;
 use web_sys::{Element, KeyboardEvent, PointerEvent};
 
 const MAX_LISTED_OPERATIONS: usize = 8;
+/// The value of `PointerEvent::buttons` while only the primary button is held.
+const PRIMARY_BUTTON: u16 = 1;
 
 #[derive(Clone, Copy)]
 pub struct HeatSelection {
@@ -40,8 +44,8 @@ impl HeatSelection {
         }
     }
 
-    /// Moves the cursor, keeping the anchor if `extend`. `new_coordinate` maps (axis, cursor, axis length) to
-    /// the new coordinate.
+    /// Moves the cursor, keeping the anchor if `extend`. `new_coordinate` maps (axis, cursor, axis
+    /// length) to the new coordinate; axis 0 is the column and axis 1 the row.
     fn select(self, extend: bool, new_coordinate: &dyn Fn(usize, usize, usize) -> usize) {
         // Pause, or the map would change during selection.
         self.player.pause();
@@ -120,7 +124,7 @@ pub(crate) fn SelectionFrame(selection: HeatSelection, children: Children) -> im
              zooms in and Escape zooms out."
             on:keydown=move |event| selection.on_key(&event)
             on:pointerdown=move |event| selection.on_pointer(&event, event.shift_key())
-            on:pointermove=move |event| if event.buttons() == 1 { selection.on_pointer(&event, true) }>
+            on:pointermove=move |event| if event.buttons() == PRIMARY_BUTTON { selection.on_pointer(&event, true) }>
             {children()}{outline}
         </div>
     }
@@ -130,7 +134,7 @@ pub(crate) fn SelectionFrame(selection: HeatSelection, children: Children) -> im
 #[component]
 pub(crate) fn SelectionDetails(selection: HeatSelection) -> impl IntoView {
     let HeatSelection { player, cluster, zoom, area, .. } = selection;
-    // Scanning the trace is too slow to repeat on every revision.
+    // Scanning the trace is slow, so follow changes to the simulation only at a throttled rate.
     let operations = Memo::new(move |_| {
         let Some(area) = area.get() else { return view_model::Operations::default() };
         player.throttled_revision.track();

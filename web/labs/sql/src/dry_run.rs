@@ -24,11 +24,12 @@ pub struct SqlSubmission {
 
 const DRY_RUN_UNAVAILABLE: &str = "This statement is slow, and the dry run could not be started.";
 const BLOCKS_PAGE: &str = "Running it here will block the page";
+const MAX_SUMMARY_CHARS: f64 = 200.0;
 
 fn describe(response: DryRunResponse) -> Option<String> {
     let time = unit::time(response.elapsed_ms * 1000.0);
     let cost = format!("{time} and {} rows", unit::count(response.rows as f64));
-    let truncate = |text: String| unit::truncate(text, 200.0);
+    let truncate = |text: String| unit::truncate(text, MAX_SUMMARY_CHARS);
     Some(match response.outcome? {
         Outcome::NotRun => format!("{DRY_RUN_UNAVAILABLE} {BLOCKS_PAGE}."),
         Outcome::Succeeded(summary) => format!(
@@ -55,6 +56,7 @@ fn describe(response: DryRunResponse) -> Option<String> {
 fn job(session: &Session, statement: Option<&SqlSubmission>) -> DryRunJob {
     DryRunJob {
         scenario: session.text().to_owned(),
+        // A new statement runs at the playback position, which `seek_target` returns.
         at_micros: session
             .halted()
             .filter(|_| statement.is_none())

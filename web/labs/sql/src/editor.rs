@@ -1,5 +1,6 @@
 //! The SQL editor. Running a statement adds it to the scenario at the current time and sends it to
-//! every gateway, so that results can be compared. Schema dumps from other databases are imported.
+//! every SQL cluster, so that results can be compared. Schema dumps from other databases are
+//! imported.
 
 use leptos::either::EitherOf3;
 use leptos::html;
@@ -27,6 +28,7 @@ fn is_slow(player: Player, submission: &SqlSubmission) -> Result<bool, String> {
     let error = player.read(|session| {
         view_model::dry_run(session, &submission.client, &submission.text, &EXECUTION_BUDGET)
     });
+    // `end` returns whether the dry run was interrupted for exceeding the budget.
     let is_slow = EXECUTION_BUDGET.end();
     match error.filter(|_| {
         !is_slow && submission.statement_count > 1 && command::may_be_schema_dump(&submission.text)
@@ -89,8 +91,9 @@ pub(crate) fn QueryForm(
     let client = RwSignal::new(CLIENTS[0].to_owned());
     let pending = RwSignal::new(None::<SqlSubmission>);
     let execute = move |SqlSubmission { client, text, statement_count }: SqlSubmission| {
-        // The new statement has had its dry run. If the rest of the scenario has already been
-        // simulated, there is no need to halt and ask for confirmation.
+        // The player halts and asks for confirmation before an event that would block the page.
+        // That is needless if the rest of the scenario is already simulated, because the new
+        // statement has had its dry run.
         let is_complete = player.read(Session::is_complete);
         run(player, &client, &text);
         if is_complete {
@@ -151,17 +154,19 @@ pub(crate) fn QueryForm(
     };
     let suggest = move |_| {
         let Some(textarea) = textarea.get_untracked() else { return };
-        let before = split_at_caret(&textarea).0;
+        let (before, _) = split_at_caret(&textarea);
         cluster_view.with(|cluster_view| {
-            completions.set(
-                command::completions(&before, cluster_view.as_ref().map_or(&[], |it| &it.tables)).1,
-            );
+            let (_, candidates) =
+                command::completions(&before, cluster_view.as_ref().map_or(&[], |it| &it.tables));
+            completions.set(candidates);
         });
     };
     let complete = move |word: &str| {
         let Some(field) = textarea.get_untracked() else { return };
         let (mut text, after) = split_at_caret(&field);
-        text.truncate(text.len() - command::completions(&text, &[]).0.len());
+        let (partial_word, _) = command::completions(&text, &[]);
+        let word_start = text.len() - partial_word.len();
+        text.truncate(word_start);
         text += word;
         set_text(textarea, &format!("{text}{after}"));
         let _ = field.set_selection_range(utf16_len(&text), utf16_len(&text));

@@ -19,6 +19,7 @@ use wasm_bindgen::JsCast;
 
 pub const UI: LabUi = LabUi {
     clusters: Session::clusters_of::<Process>,
+    // A sheet renders a cluster as HTML instead of an SVG drawing.
     sheet: Some(|player, cluster, is_thumbnail| {
         view! { <ClusterPanel player cluster is_thumbnail /> }.into_any()
     }),
@@ -49,6 +50,7 @@ fn ClusterPanel(player: Player, cluster: usize, is_thumbnail: bool) -> impl Into
 /// Shown while the run is suspended before a slow statement, which a worker runs instead.
 #[component]
 fn Halted(player: Player) -> impl IntoView {
+    // `confirmed` means that the user wants to run the statement on the main thread after all.
     let on_decision = move |confirmed: bool| {
         // The button is about to be removed; keep keyboard focus nearby.
         let stage = document().get_element_by_id("stage");
@@ -81,6 +83,7 @@ fn overview(
     cluster: usize,
     cluster_view: &SqlClusterView,
 ) -> impl IntoView + use<> {
+    // `shards` has one element per replica of each shard.
     let count = match cluster_view.shards.len() / cluster_view.replicas.max(1) as usize {
         1 => "1 shard".to_owned(),
         n => format!("{n} shards"),

@@ -12,6 +12,8 @@ use web_sys::{Element, HtmlElement, MouseEvent};
 
 use super::editor;
 
+const MAX_INDENT_DEPTH: usize = 12;
+
 fn cells(texts: &[String]) -> impl IntoView + use<> {
     texts.iter().map(|it| view! { <td>{it.clone()}</td> }).collect_view()
 }
@@ -20,6 +22,7 @@ fn cells(texts: &[String]) -> impl IntoView + use<> {
 /// latest execution of the same query with a different plan.
 #[component]
 pub(crate) fn Plans(player: Player, statement: Memo<Option<StatementView>>) -> impl IntoView {
+    // An execution is identified by the sequence number of its completion event in the trace.
     let seq = Memo::new(move |_| statement.read().as_ref().map(|it| it.event.0));
     let baselines = player.watch(move |session| {
         seq.get().map(|seq| view_model::baselines(session, seq)).unwrap_or_default()
@@ -117,6 +120,7 @@ fn plan_rows(
         } else {
             Either::Right(text)
         };
+        // A line for an alternative that the planner rejected offers to rerun the query with it.
         let force_button = line.rejected.filter(|_| statement.is_rerunnable).map(|strategy| {
             let text = format!("set join_strategy = {strategy};\n{}", statement.text);
             let force = move |event: MouseEvent| {
@@ -151,7 +155,7 @@ fn plan_rows(
             None => Either::Right(text),
         };
         let (depth, transfer_percent) =
-            (line.depth.min(12).to_string(), format!("{transfer_percent}%"));
+            (line.depth.min(MAX_INDENT_DEPTH).to_string(), format!("{transfer_percent}%"));
         view! { <tr class=line.rejected.map(|_| "other")><th scope="row" style=("--depth", depth) style=("--flow", transfer_percent)>{text}{force_button}</th>{cells(&metrics)}</tr> }
     };
     statement.plan.iter().map(line).collect_view()

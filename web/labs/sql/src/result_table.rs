@@ -10,11 +10,12 @@ use web_sys::KeyboardEvent;
 
 const VISIBLE_ROWS: usize = 9;
 const ROW_HEIGHT_PX: usize = 24;
-/// Browsers limit element height. Beyond this, each pixel scrolls further.
+/// Browsers limit element height. Taller results are compressed into this scroll range.
 const MAX_HEIGHT_PX: usize = 8_000_000;
 
 #[component]
 pub(crate) fn ResultTable(player: Player, statement: Memo<Option<StatementView>>) -> impl IntoView {
+    // A statement is identified by the sequence number of its completion event.
     let seq = Memo::new(move |_| statement.read().as_ref().map(|it| it.event.0));
     let row_count = move || statement.read().as_ref().map_or(0, |it| it.rows);
     let columns =
@@ -43,7 +44,7 @@ pub(crate) fn ResultTable(player: Player, statement: Memo<Option<StatementView>>
         let range = (viewport.scroll_height() - viewport.client_height() - 1).max(1);
         scroll_fraction.set((f64::from(viewport.scroll_top()) / f64::from(range)).min(1.0));
     };
-    // Scrolling keys are also playback shortcuts.
+    // Keep scrolling keys from also triggering the page's playback shortcuts.
     let on_keydown = move |event: KeyboardEvent| {
         let key = event.key();
         if matches!(&*key, "Home" | "End" | "ArrowLeft" | "ArrowRight" | " ") {
@@ -62,6 +63,7 @@ pub(crate) fn ResultTable(player: Player, statement: Memo<Option<StatementView>>
             let cells = cells.into_iter().zip(&columns);
             let cells = cells
                 .map(|(cell, (_, is_number))| view! { <td class:number=*is_number>{cell}</td> });
+            // ARIA rows are numbered from 1, and the header is the first.
             view! { <tr aria-rowindex=index + 2>{cells.collect_view()}</tr> }
         });
         rows.collect_view()

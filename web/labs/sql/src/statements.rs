@@ -21,12 +21,13 @@ const MAX_LISTED_WHILE_PLAYING: usize = 8;
 pub(crate) fn Statements(
     player: Player,
     cluster: usize,
-    /// The query editor, if this sheet has one.
+    /// The query editor, if one is shown with the statements.
     textarea: Option<NodeRef<html::Textarea>>,
     is_thumbnail: bool,
 ) -> impl IntoView {
     let statements = player.watch(move |session| view_model::statements(session, cluster));
-    // The clicked statement and the newest one at that time: a newer statement cancels the selection.
+    // Sequence numbers of the clicked statement and of the newest one at the time of the click. A
+    // newer statement cancels the selection.
     let clicked = RwSignal::new(None::<[u32; 2]>);
     let selected = Memo::new(move |_| {
         let (clicked, statements) = (clicked.get(), statements.read());
@@ -148,7 +149,8 @@ fn actions(
     statement: &StatementView,
     textarea: Option<NodeRef<html::Textarea>>,
 ) -> impl IntoView + use<> {
-    let (seq, text) = (statement.event.0, statement.text.clone());
+    let (seq, _completed_at) = statement.event;
+    let text = statement.text.clone();
     let export_csv = move |_| {
         if let Some(csv) = player.read(|session| view_model::result_csv(session, seq)) {
             export::download_text("answer.csv", "text/csv", &csv);

@@ -13,6 +13,11 @@ use super::editor;
 
 const MAX_BAR_HEIGHT: u64 = 16;
 const BAR_PITCH: usize = 44;
+/// A chart with more bars than this has narrow bars without labels.
+const MAX_LABELED_BARS: usize = 16;
+const UNLABELED_BAR_PITCH: usize = 12;
+/// Space above the tallest bar for its row count.
+const TOP_MARGIN: u64 = 14;
 
 pub fn nodes(player: Player, cluster_view: &SqlClusterView) -> impl IntoView + use<> {
     let node_button = |name: &str, is_up: bool, activity: &str| {
@@ -29,7 +34,8 @@ pub fn nodes(player: Player, cluster_view: &SqlClusterView) -> impl IntoView + u
             (true, false) => format!("{display_name} {activity}"),
         };
         let name = name.to_owned();
-        let on_click = move |_| player.select(SelectedItem::Node(name.clone()), false);
+        let extend_selection = false;
+        let on_click = move |_| player.select(SelectedItem::Node(name.clone()), extend_selection);
         view! { <li><button type="button" class=format!("state {class}") on:click=on_click>{label}</button></li> }
     };
     let (gateway, is_up) = &cluster_view.gateway;
@@ -76,6 +82,7 @@ fn shard_key_buttons(
         name => format!("{name}.{}", editor::CLIENTS[0]),
     };
     let shard_key_button = |index: usize| {
+        // The index after the last candidate has no column and stands for replicating the table.
         let column = table.shard_key_candidates.get(index);
         let (client, text) =
             (client.clone(), command::reshard_statement(&cluster_view.tables, table, column));
@@ -96,15 +103,17 @@ fn shard_key_buttons(
     }
 }
 
+/// A bar chart of `table.rows`, the row count on each node. `table.columns` is caption text: the
+/// column names, or a description of a global index.
 fn table(table: &TableView, shards: &[SqlShardView]) -> impl IntoView + use<> {
     let is_down = |index: usize| shards.get(index).is_some_and(|shard| !shard.is_up);
     let max = table.rows.iter().copied().max().unwrap_or(0).max(1);
     let bytes = |count: u64| unit::bytes(count as f64);
-    let show_labels = table.rows.len() <= 16;
-    let pitch = if show_labels { BAR_PITCH } else { 12 };
+    let show_labels = table.rows.len() <= MAX_LABELED_BARS;
+    let pitch = if show_labels { BAR_PITCH } else { UNLABELED_BAR_PITCH };
     let bars = table.rows.iter().enumerate().map(|(index, rows)| {
         let (x, bar_height) = (index * pitch, (rows * MAX_BAR_HEIGHT).div_ceil(max));
-        let (middle, top) = (x + pitch / 2, 14 + MAX_BAR_HEIGHT - bar_height);
+        let (middle, top) = (x + pitch / 2, TOP_MARGIN + MAX_BAR_HEIGHT - bar_height);
         view! {
             <rect class=is_down(index).then_some("off") x=x + 2 y=top width=pitch - 4 height=bar_height>{svg::title().child(bytes(table.bytes[index]))}</rect>
             {show_labels.then(|| view! {

@@ -18,9 +18,11 @@ const MAX_BARS: usize = 110;
 
 pub fn diagram(tree: &BtreeView, wal_bytes: u64) -> impl IntoView + use<> {
     let (cached, capacity) = tree.cache;
+    // Completed and total steps; an empty bar while no checkpoint is running.
     let checkpoint = tree.checkpoint.unwrap_or((0, 1));
     let label =
         tree.checkpoint.map_or_else(String::new, |(done, total)| format!("{done} of {total}"));
+    // `bar` takes the top edge, a title, (value, full scale), a CSS class and a caption.
     let gauges = vec![
         bar(2, "WAL", (wal_bytes, wal_bytes.max(1_000_000)), "table", bytes(wal_bytes)),
         bar(2 + ROW_HEIGHT, "cache", tree.cache, "memory", format!("{cached} of {capacity} pages")),
@@ -71,13 +73,13 @@ fn bars(pages: &[(u32, PageState)], state: PageState, top: u32) -> String {
     let mut path = String::new();
     for bar in 0..count {
         let bucket = &pages[bar * pages.len() / count..(bar + 1) * pages.len() / count];
-        let count_in_state = |state| bucket.iter().filter(|page| page.1 == state).count();
+        let count_in_state = |state| bucket.iter().filter(|(_, page_state)| *page_state == state).count();
         let states = [PageState::Dirty, PageState::Cached, PageState::Cold];
         let dominant = states.into_iter().max_by_key(|state| count_in_state(*state));
         if bucket.is_empty() || dominant != Some(state) {
             continue;
         }
-        let fill_permille = bucket.iter().map(|page| page.0).sum::<u32>() / bucket.len() as u32;
+        let fill_permille = bucket.iter().map(|(fill, _)| *fill).sum::<u32>() / bucket.len() as u32;
         let (x, height) =
             (f64::from(BAR_LEFT) + bar as f64 * width, (LEVEL_HEIGHT - 6) * fill_permille / 1_000);
         let (bottom, gap) = (top + LEVEL_HEIGHT - 6, if width > 3.0 { 1.0 } else { 0.3 });

@@ -29,7 +29,7 @@ pub fn status(engine: &EngineView) -> (&'static str, String) {
     }
 }
 
-/// The measured and expected values for an entry of `AMPLIFICATIONS`.
+/// The measured value and the theoretical range for an entry of `AMPLIFICATIONS`.
 #[must_use]
 pub fn amplification(engine: &EngineView, index: usize) -> (String, String) {
     let format_factor =

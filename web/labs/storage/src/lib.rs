@@ -15,12 +15,14 @@ use shardlab_ui::views::chart::Tables;
 
 pub const UI: LabUi = LabUi {
     clusters: Session::clusters_of::<Process>,
+    // A sheet is an HTML panel that shows a cluster, in place of the usual SVG drawing of nodes.
     sheet: Some(|player, cluster, is_thumbnail| {
         view! { <EnginePanel player cluster is_thumbnail /> }.into_any()
     }),
     time_series: &["write-amplification", "space-amplification", "read-amplification"],
     run_until_suggestions: &["stalled", "merged", "checkpointed", "flushed"],
     has_live_metrics: true,
+    // Suggested to the user as a starting point for a scenario.
     starter_line: "engine a: lsm levelled, 10000 keys, 8 workers, reads 50%",
     ..LabUi::DEFAULT
 };
@@ -74,7 +76,7 @@ fn cost_rows(engine: &EngineView) -> impl IntoView + use<> {
     rows.collect_view()
 }
 
-/// A labelled bar filled to `part / total`.
+/// A labelled bar: a full-width background track, filled to `part / total`.
 pub(crate) fn bar(
     y: u32,
     name: &str,

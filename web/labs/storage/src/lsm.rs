@@ -12,6 +12,9 @@ pub const LEGEND: &[(&str, &str)] =
 
 const ROW_HEIGHT: u32 = 26;
 const RUN_HEIGHT: u32 = 8;
+/// The height of a level's bar, unless its runs need more.
+const MIN_LEVEL_HEIGHT: u32 = 18;
+const EMPTY_GAUGE: (u64, u64) = (0, 1);
 
 pub fn diagram(lsm: &LsmView, wal_bytes: u64) -> impl IntoView + use<> {
     let mut y = 2;
@@ -20,30 +23,34 @@ pub fn diagram(lsm: &LsmView, wal_bytes: u64) -> impl IntoView + use<> {
         y - height
     };
     let format_usage = |(part, total): (u64, u64)| format!("{} of {}", bytes(part), bytes(total));
+    // Each gauge takes a pair: bytes used and capacity, or work done and total work.
     let memtable = lsm.memtable;
+    let (_, memtable_capacity) = memtable;
+    // The WAL covers the active memtable and the one being flushed.
+    let wal_capacity = memtable_capacity * 2;
     let mut gauges = vec![
         bar(allocate_row(ROW_HEIGHT), "memtable", memtable, "memory", format_usage(memtable)),
         bar(
             allocate_row(ROW_HEIGHT),
             "WAL",
-            (wal_bytes, memtable.1 * 2),
+            (wal_bytes, wal_capacity),
             "table",
             bytes(wal_bytes),
         ),
         bar(allocate_row(ROW_HEIGHT), "cache", lsm.cache, "memory", format_usage(lsm.cache)),
     ];
     // Idle rows stay visible to keep the layout stable.
-    let flush = lsm.flush.unwrap_or((0, 1));
+    let flush = lsm.flush.unwrap_or(EMPTY_GAUGE);
     let label =
         lsm.flush.map_or_else(String::new, |(_, total)| format!("writing {}", bytes(total)));
     gauges.push(bar(allocate_row(ROW_HEIGHT), "flush", flush, "merging", label));
-    let (from, compaction_progress) = lsm.compaction.unwrap_or((0, (0, 1)));
+    let (from, compaction_progress) = lsm.compaction.unwrap_or((0, EMPTY_GAUGE));
     let label =
         lsm.compaction.map_or_else(String::new, |_| format!("level {from} into {}", from + 1));
     gauges.push(bar(allocate_row(ROW_HEIGHT), "compact", compaction_progress, "merging", label));
     let mut levels = Vec::new();
     for (number, level_view) in lsm.levels.iter().enumerate() {
-        let height = (level_view.runs.len() as u32 * RUN_HEIGHT).max(18) + 8;
+        let height = (level_view.runs.len() as u32 * RUN_HEIGHT).max(MIN_LEVEL_HEIGHT) + 8;
         levels.push(level(allocate_row(height), number, level_view));
     }
     let height = allocate_row(0);
@@ -60,9 +67,9 @@ pub fn diagram(lsm: &LsmView, wal_bytes: u64) -> impl IntoView + use<> {
 fn level(y: u32, number: usize, level: &LsmLevelView) -> impl IntoView + use<> {
     let (size, size_limit) = level.bytes;
     let largest_run_bytes =
-        level.runs.iter().map(|run| run.iter().map(|table| table.0).sum()).max();
+        level.runs.iter().map(|run| run.iter().map(|(size, _)| *size).sum()).max();
     let total = size_limit.unwrap_or(0).max(largest_run_bytes.unwrap_or(0)).max(1);
-    let height = if level.runs.len() == 1 { 18 } else { RUN_HEIGHT - 2 };
+    let height = if level.runs.len() == 1 { MIN_LEVEL_HEIGHT } else { RUN_HEIGHT - 2 };
     let mut tables = Vec::new();
     for (run, run_index) in level.runs.iter().zip(0..) {
         let mut offset_bytes = 0;
@@ -87,7 +94,7 @@ fn level(y: u32, number: usize, level: &LsmLevelView) -> impl IntoView + use<> {
     };
     view! {
         <text x="0" y=y + 13>{format!("level {number}")}</text>
-        <rect class="bed" x=BAR_LEFT y=y width=BAR_WIDTH height=(runs as u32 * RUN_HEIGHT).max(18)></rect>
+        <rect class="bed" x=BAR_LEFT y=y width=BAR_WIDTH height=(runs as u32 * RUN_HEIGHT).max(MIN_LEVEL_HEIGHT)></rect>
         {tables}
         <text class="said" x=BAR_LEFT + BAR_WIDTH + 6 y=y + 13>{label}</text>
     }

@@ -1,4 +1,6 @@
 //! The transaction timeline: one lane per session and one per row's version chain.
+//!
+//! The x axis counts steps (statements executed by the sessions), and all times are step indexes.
 
 use std::fmt::Write as _;
 
@@ -15,6 +17,8 @@ const STEP_WIDTH: u32 = 34;
 const INITIAL_VALUE_WIDTH: u32 = 32;
 const LANE_HEIGHT: u32 = 30;
 const LABEL_WIDTH: u32 = 64;
+const MAX_LABEL_CHARS: f64 = 8.0;
+const PALETTE_SIZE: usize = 8;
 
 fn step_x(step: u32) -> u32 {
     LABEL_WIDTH + INITIAL_VALUE_WIDTH + step * STEP_WIDTH
@@ -32,7 +36,7 @@ pub fn chart(db: &DatabaseView) -> impl IntoView + use<> {
     let label = format!("{} transactions on {} rows", db.transactions.len(), db.rows.len());
     let names = db.sessions.iter().chain(db.rows.iter().map(|row| &row.name));
     let names = names.enumerate().map(|(lane, name)| {
-        view! { <text x="0" y=lane_y(lane) + 4>{unit::truncate(name.to_string(), 8.0)}</text> }
+        view! { <text x="0" y=lane_y(lane) + 4>{unit::truncate(name.to_string(), MAX_LABEL_CHARS)}</text> }
     });
     let spans = db.transactions.iter().map(|span| span_view(span, step_count));
     let chains = db.rows.iter().enumerate();
@@ -42,6 +46,7 @@ pub fn chart(db: &DatabaseView) -> impl IntoView + use<> {
         .iter()
         .enumerate()
         .map(|(index, step)| step_mark(db, step, index as u32, step_count));
+    // The garbage-collection watermark: no snapshot needs versions superseded before this step.
     let watermark = db.watermark.as_ref().map(|(_, step)| {
         let line = format!(
             "M{} {}V{height}",
@@ -68,7 +73,7 @@ pub(crate) fn Diagram(label: &'static str, children: Children) -> impl IntoView 
 }
 
 pub(super) fn hue(session: usize) -> String {
-    format!("var(--node-{})", session % 8 + 1)
+    format!("var(--node-{})", session % PALETTE_SIZE + 1)
 }
 
 fn status_class(txn_status: TransactionStatus) -> &'static str {
@@ -114,6 +119,7 @@ fn version_extent(
     version: &RowVersionView,
     end_x: impl Fn(Option<u32>) -> u32,
 ) -> (u32, u32, &'static str) {
+    // An initial version has no writer. Others are resolved when their writer commits or aborts.
     match (version.writer, version.resolved_at) {
         (None, _) => (LABEL_WIDTH, end_x(version.superseded_at), "kept"),
         (Some(_), Some(resolved_at)) if version.status == TransactionStatus::Committed => {

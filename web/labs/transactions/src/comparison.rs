@@ -4,6 +4,8 @@ use shardlab_layout::comparison::{self, ComparedMetric};
 use shardlab_layout::comparison_spec::{ComparisonSpec, CurveSpec, REQUEST_COMPARISON};
 use shardlab_layout::summary::join_names;
 
+/// `primary` lists (metric, label) pairs. The metric `drift` is the difference between the actual
+/// and expected sum of all rows, which reveals lost updates. `scale` converts a value to `unit`.
 pub(super) const DATABASE_COMPARISON: ComparisonSpec = ComparisonSpec {
     primary: &[
         ("throughput", "commits"),

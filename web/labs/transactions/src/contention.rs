@@ -9,6 +9,7 @@ use web_sys::Event;
 
 struct SliderSpec {
     keyword: &'static str,
+    /// The values that the slider snaps to.
     stops: &'static [u32],
     format: fn(u32) -> String,
     write_to_scenario: fn(Player, u32),
@@ -19,15 +20,18 @@ const ROWS: SliderSpec = SliderSpec {
     stops: &[1, 2, 4, 8, 16, 32, 64, 100, 200, 400],
     format: |rows| rows.to_string(),
     write_to_scenario: |player, rows| {
+        // Replaces the number before the option, as in `database 100 rows`.
         player.rewrite(&Edit::Option { keyword: "database", option: "rows", value: rows })
     },
 };
 
 const ZIPF: SliderSpec = SliderSpec {
     keyword: "zipf",
+    // The exponents are in thousandths.
     stops: &[0, 500, 800, 1_000, 1_200, 1_500, 2_000, 3_000, 5_000],
     format: format_exponent,
     write_to_scenario: |player, zipf| {
+        // Replaces the value after the option, as in `zipf 1.2`.
         player.rewrite(&Edit::Amount {
             keyword: "database",
             option: "zipf",

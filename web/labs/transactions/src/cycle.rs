@@ -21,8 +21,8 @@ struct Edge {
     highlighted: bool,
 }
 
-/// Explains each dependency with the statements and versions that witness it. Derived dependencies
-/// expand to their premises.
+/// Explains each dependency with the statements and versions that witness it. An anti-dependency
+/// expands to its premises: the write-read and write-write edges from which it is derived.
 fn explanation(db: &DatabaseView, dependency_edges: &[DependencyEdge]) -> AnyView {
     let lines = dependency_edges.iter().map(|dependency| {
         let witness_item = |(index, value): Witness| {
@@ -99,6 +99,7 @@ fn deadlock_graph(db: &DatabaseView, step: &SessionStepView) -> impl IntoView + 
     }
     graph("Deadlock", &nodes, &edges)
 }
+/// Each edge comes with whether it is part of an anomaly, and therefore highlighted.
 
 fn dependency_graph(
     db: &DatabaseView,
@@ -118,6 +119,7 @@ fn dependency_graph(
             DependencyKind::WriteWrite => "ww",
             DependencyKind::WriteRead => "wr",
             DependencyKind::ReadWrite | DependencyKind::PredicateReadWrite => "rw",
+            // Session or real-time order.
             DependencyKind::Order => "order",
         };
         edges.push(Edge {

@@ -1,4 +1,5 @@
-//! Explores the interleavings of the sessions' steps, a few per frame, and tallies their outcomes.
+//! Runs the interleavings of a scenario's transactions, a few per frame, and tallies their
+//! outcomes. Each interleaving is a scenario of its own, simulated in a new `Session`.
 
 use leptos::prelude::*;
 use shardlab_lab_transactions::outcome::{InterleavingOutcome, OutcomeTally};
@@ -11,12 +12,14 @@ use shardlab_ui::views::chart::Tables;
 /// Above this count, interleavings are sampled at random.
 const MAX_INTERLEAVINGS: u64 = 1_000;
 const FRAME_BUDGET_MS: f64 = 8.0;
+const EVENTS_PER_STEP: u32 = 10_000;
 
 #[derive(Default)]
 struct Exploration {
     /// The scenario being explored.
     text: String,
     completed: u64,
+    /// Number of interleavings to run. If less than `total`, they are a random sample.
     limit: u64,
     total: u64,
     /// Outcome counts by database title.
@@ -31,8 +34,8 @@ impl Exploration {
             (interleavings.text(self.completed, self.limit < self.total), Vec::new());
         let mut session = Session::open_with_budget(labs, &text, &EXECUTION_BUDGET);
         session.seek(session.end());
-        while !session.compute(10_000) {}
-        // Another cluster in the scenario is too slow to run; the stage already reports that.
+        while !session.compute(EVENTS_PER_STEP) {}
+        // The scenario exceeded its execution budget, which the main view already reports.
         if session.halted().is_some() {
             self.limit = self.completed;
             return;
@@ -43,7 +46,8 @@ impl Exploration {
             }
             let outcome = InterleavingOutcome::new(db);
             classes.push(outcome_class(&outcome));
-            self.databases[index].1.add(outcome, self.completed);
+            let (_, tally) = &mut self.databases[index];
+            tally.add(outcome, self.completed);
         }
         self.runs.push((format!("#{}", encode_link(&text)), classes));
         self.completed += 1;
@@ -150,6 +154,8 @@ fn outcome_rows(labs: Registry, exploration: &Exploration) -> impl IntoView + us
     sections.collect_view()
 }
 
+/// The CSS class of an outcome: `good` if all transactions committed without an anomaly, `fault`
+/// for an anomaly, and `waiting` if some did not commit.
 pub(super) fn outcome_class(outcome: &InterleavingOutcome) -> &'static str {
     match (outcome.is_clean(), outcome.anomalies.is_empty()) {
         (true, _) => "good",

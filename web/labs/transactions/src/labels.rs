@@ -1,4 +1,4 @@
-//! User-visible text for step results and checker verdicts.
+//! User-visible text for the results of steps (a session's statements) and isolation checks.
 
 use shardlab_lab_transactions::inspect::{DatabaseView, SessionStepView};
 use shardlab_lab_transactions::message::{NamedRow, StepError, StepResult};
@@ -27,6 +27,7 @@ pub fn verdict(db: &DatabaseView) -> (&'static str, String) {
             ),
             None => ("good", "Serializable so far".to_owned()),
         },
+        // Anomalies that do not break serializability get the warning style.
         (false, true) => ("waiting", anomalies.join("; ")),
         (false, false) => ("fault", format!("Not serializable: {}", anomalies.join("; "))),
     }
@@ -46,6 +47,7 @@ pub fn contention_summary(db: &DatabaseView) -> String {
         (!names.is_empty()).then(|| format!("{} {verb}", names.join(" and ")))
     };
     let has_failed = |step: &SessionStepView| match &step.result {
+        // Misplaced statements are not contention.
         StepResult::Failed(
             StepError::Aborted | StepError::NoTransaction | StepError::AlreadyInTransaction,
         ) => false,

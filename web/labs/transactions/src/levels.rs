@@ -16,7 +16,7 @@ use shardlab_ui::views::chart::Tables;
 
 use super::{interleavings, labels};
 
-/// Used when nothing is pasted.
+/// Used when nothing is pasted: the initial rows, then one column of steps per session.
 const EXAMPLE: &str = "x = 10\nalice        | bob\nread x       | read x\nwrite x = 11 | write x = 12\ncommit       | commit";
 
 #[derive(Clone)]

@@ -1,4 +1,7 @@
 //! Views of the transactions lab: timelines, version chains and isolation level comparisons.
+//!
+//! Each cluster of this lab is one database, shown as a sheet: an HTML section instead of an SVG
+//! drawing. It runs either scripted transactions or a workload of generated clients.
 
 pub mod chart;
 mod comparison;
@@ -28,7 +31,8 @@ pub const UI: LabUi = LabUi {
     ..LabUi::DEFAULT
 };
 
-/// One database. Views that compare all databases precede the first sheet or follow the last.
+/// One database. Views that compare all databases appear only once, before the first database or
+/// after the last.
 #[component]
 fn DatabasePanel(player: Player, cluster: usize, is_thumbnail: bool) -> impl IntoView {
     let database = player.watch(move |session| view_model::database(session, cluster));

@@ -1,4 +1,6 @@
 //! The result of each step of one interleaving, in all databases side by side.
+//!
+//! A step is one statement of a scripted session. Each row is a step, and each column a database.
 
 use leptos::either::Either;
 use leptos::prelude::*;
@@ -10,7 +12,7 @@ use shardlab_ui::views::chart::Tables;
 
 use super::labels;
 
-/// The number of rows for which a read shows the version it saw.
+/// A read shows which version it saw for at most this many table rows.
 const MAX_SOURCES: usize = 4;
 
 #[component]
@@ -65,6 +67,7 @@ fn row(
     databases: &[DatabaseView],
     aligned_step: &AlignedStepView,
 ) -> impl IntoView + use<> {
+    // Each cell holds the step's index in one database, or `None` if it did not run there.
     let cells = aligned_step.cells.iter().zip(databases).map(|(index, db)| {
         let Some(index) = *index else { return Either::Left(view! { <td></td> }) };
         let step = &db.steps[index];

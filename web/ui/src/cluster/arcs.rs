@@ -1,4 +1,7 @@
 //! Draws the ownership arcs and token ticks of a hash ring.
+//!
+//! A *slice* is a contiguous part of the ring with one owner, which is an index into the layout's
+//! storage nodes (`storage_ids`). Ticks also mark the `boundaries` at which partitions start.
 
 use leptos::either::Either;
 use leptos::prelude::*;

@@ -10,8 +10,13 @@ use crate::player::{Player, SelectedItem};
 use crate::views::display;
 use shardlab_layout::point::{Point, format_px};
 
+/// A ring up to this radius, in pixels, has no room for labels inside.
+const MAX_UNLABELLED_RING_RADIUS: f64 = 96.0;
+
+/// With `thumbnail`, the symbols are unlabelled and cannot be focused.
 #[component]
 pub fn InnerNodes(player: Player, layout: Memo<ClusterLayout>, thumbnail: bool) -> impl IntoView {
+    // The first ID and the count of the clients that are drawn as one symbol.
     let client_group = Memo::new(move |_| {
         layout.with(|layout| layout.client_group.as_ref().map(|(ids, _)| (ids[0], ids.len())))
     });
@@ -29,7 +34,7 @@ pub fn InnerNodes(player: Player, layout: Memo<ClusterLayout>, thumbnail: bool) 
     }
 }
 
-/// A controller, a client, or a group of `count` clients.
+/// The symbol of a controller (a diamond), or of `count` clients (a square).
 #[component]
 fn InnerMark(
     player: Player,
@@ -50,6 +55,8 @@ fn InnerMark(
     let center_and_radius = Memo::new(move |_| {
         layout.with(|layout| layout.marks.get(&id).map_or((Point::default(), 8.0), |mark| *mark))
     });
+    let center = move || center_and_radius.with(|(center, _)| *center);
+    let radius = move || center_and_radius.with(|(_, radius)| *radius);
     let selected =
         Memo::new(move |_| name.with(|name| player.is_selected(&SelectedItem::Node(name.clone()))));
     let description = move || {
@@ -92,14 +99,14 @@ fn InnerMark(
             tabindex=(!thumbnail).then_some("0")
             aria-label=move || (!thumbnail).then(description)
             aria-pressed=move || (!thumbnail).then(|| selected.get().to_string())
-            style:transform=move || format!("translate({}px,{}px)", format_px(center_and_radius.get().0.x), format_px(center_and_radius.get().0.y))
+            style:transform=move || format!("translate({}px,{}px)", format_px(center().x), format_px(center().y))
             on:click=on_click
             on:keydown=on_keydown
         >
             <title>{description}</title>
-            <circle class="node-halo" r=move || format_px(center_and_radius.get().1 + 7.0)></circle>
+            <circle class="node-halo" r=move || format_px(radius() + 7.0)></circle>
             {move || {
-                let r = center_and_radius.get().1;
+                let r = radius();
                 if is_controller.get() {
                     let (shape_extent, symbol_extent) = (format_px(r), format_px(r * 0.62));
                     Either::Left(view! { <path class="inner-shape" d=format!("M0 -{shape_extent}L{shape_extent} 0L0 {shape_extent}L-{shape_extent} 0Z")></path><path class="inner-mark" d=format!("M-{symbol_extent} 0H{symbol_extent}")></path> })
@@ -111,8 +118,8 @@ fn InnerMark(
                     })
                 }
             }}
-            <Show when=move || !thumbnail && layout.with(|layout| layout.geometry.show_labels && (layout.is_replica_group || layout.geometry.radius > 96.0))>
-                <text class="inner-name" text-anchor="middle" y=move || format_px(center_and_radius.get().1 + 14.0)>{label}</text>
+            <Show when=move || !thumbnail && layout.with(|layout| layout.geometry.show_labels && (layout.is_replica_group || layout.geometry.radius > MAX_UNLABELLED_RING_RADIUS))>
+                <text class="inner-name" text-anchor="middle" y=move || format_px(radius() + 14.0)>{label}</text>
             </Show>
         </g>
     }

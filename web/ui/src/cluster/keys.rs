@@ -28,6 +28,7 @@ pub fn Keys(player: Player, cluster: usize, layout: Memo<ClusterLayout>) -> impl
             let outer = geometry.radius - geometry.band_width / 2.0 - 3.0;
             let length = (geometry.radius * 0.06).clamp(3.0, 9.0);
             let tokenless = layout.tokens.iter().all(Vec::is_empty);
+            // One SVG path per node color. Colors are numbered from 1, so index 0 is unused.
             let mut paths = vec![String::new(); ring::HUES + 1];
             let mut unowned = String::new();
             for (position, primary) in keys {
@@ -75,7 +76,7 @@ pub fn Keys(player: Player, cluster: usize, layout: Memo<ClusterLayout>) -> impl
     }
 }
 
-/// For strategies without tokens: maps a key's hash into its owner's slices.
+/// For strategies without ring tokens: maps a key's hash into the arcs drawn for its owner.
 fn angle_within_owner(layout: &ClusterLayout, owner: usize, position: u64) -> f64 {
     ring::angle_within(&layout.slices, owner, ring_angle(position) / std::f64::consts::TAU)
 }

@@ -18,7 +18,7 @@ pub struct ClusterLayout {
     pub geometry: RingGeometry,
     /// IDs of storage nodes or replicas.
     pub storage_ids: Vec<u32>,
-    /// ID and position of each client or controller that is drawn individually.
+    /// ID and position of each client or controller drawn individually. A ring has them inside it.
     pub inner_nodes: Vec<(u32, Point)>,
     /// IDs of the clients that are drawn as one symbol, and its position.
     pub client_group: Option<(Vec<u32>, Point)>,
@@ -26,6 +26,7 @@ pub struct ClusterLayout {
     pub slices: Vec<RingSlice>,
     /// Token positions per owner.
     pub tokens: Vec<Vec<u64>>,
+    /// The nodes are replicas of one log, rather than owners of parts of a ring.
     pub is_replica_group: bool,
     /// Ring positions at which partitions start.
     pub boundaries: Vec<u64>,
@@ -50,6 +51,7 @@ struct Topology {
 }
 
 const TITLE_HEIGHT: f64 = 46.0;
+const COMPACT_TITLE_HEIGHT: f64 = 22.0;
 /// Shorter frames get a one-line title.
 pub const COMPACT_HEIGHT: f64 = 140.0;
 /// More clients than this share one mark.
@@ -86,7 +88,7 @@ impl ClusterLayout {
             });
             let partitions: Vec<(usize, u32)> = state.map_or_else(Vec::new, |state| {
                 let runs =
-                    state.slot_runs.iter().filter_map(|run| Some((index_of(run.0.0)?, run.1)));
+                    state.slot_runs.iter().filter_map(|(owner, length)| Some((index_of(owner.0)?, *length)));
                 runs.collect()
             });
             let shares = with_role(Role::Storage).map(|node| node.share).collect();
@@ -126,21 +128,22 @@ impl ClusterLayout {
         };
         let title_height = match thumbnail {
             true => 0.0,
-            false if frame.height < COMPACT_HEIGHT => 22.0,
+            false if frame.height < COMPACT_HEIGHT => COMPACT_TITLE_HEIGHT,
             false => TITLE_HEIGHT,
         };
         let geometry = if topology.is_replica_group {
+            // Part of the frame is reserved for one log row per replica.
             let (drawing_frame, _) = replica_group::split_frame(
                 frame,
                 if thumbnail { 0 } else { topology.storage_ids.len() },
             );
             let frame = if thumbnail { frame } else { drawing_frame };
+            let (with_labels, has_clients) = (!thumbnail, !topology.inner_roles.is_empty());
             replica_group::fit(
                 frame,
                 title_height,
                 topology.storage_ids.len(),
-                !thumbnail,
-                !topology.inner_roles.is_empty(),
+                with_labels, has_clients,
             )
         } else {
             let even = || ring::even_angles(topology.storage_ids.len());

@@ -14,11 +14,12 @@ use crate::widgets::keyboard::navigate;
 use shardlab_layout::point::format_px;
 use shardlab_layout::{placement_analysis, ring};
 
-/// Larger clusters are drawn as bars.
+/// The most nodes that are drawn as individual symbols. Larger clusters are drawn as bars.
 pub const MAX_NODE_MARKS: usize = 150;
 /// Bar lengths are quantized so that one more key does not trigger a redraw.
 const BAR_LEVELS: u64 = 24;
-/// The CSS classes that [`display::status_class`] returns.
+/// The CSS classes that [`display::status_class`] returns. In order, they mean: serving; not a
+/// member; paused or suspected; transferring data; down.
 const STATUS_CLASSES: [&str; 5] = ["good", "rest", "waiting", "moved", "fault"];
 
 #[component]
@@ -151,6 +152,7 @@ pub fn LoadBars(player: Player, layout: Memo<ClusterLayout>, thumbnail: bool) ->
                 .collect_view()}
             <path class="crowd-chosen" d=selection_path></path>
             {label}
+            // This circle receives the clicks and key presses for all bars.
             {(!thumbnail).then(|| view! {
                 <circle
                     class="crowd-reach"

@@ -21,7 +21,8 @@ pub fn MessageMarks(
     player: Player,
     layout: Memo<ClusterLayout>,
     thumbnail: bool,
-    /// There is no canvas underneath, so marks are drawn in throttled mode too.
+    /// A throttled player (too many events to animate) paints messages on a canvas instead. Set
+    /// this if there is no canvas, so that SVG marks are drawn regardless.
     #[prop(optional)]
     without_canvas: bool,
 ) -> impl IntoView {
@@ -31,6 +32,7 @@ pub fn MessageMarks(
         }
         player.snapshot.with(|snapshot| {
             layout.with(|layout| {
+                // `marks` maps the ID of each node in this cluster to its center and radius.
                 let in_cluster = |message: &&InFlightMessageView| {
                     layout.marks.contains_key(&message.from.0)
                         && layout.marks.contains_key(&message.to.0)
@@ -64,6 +66,8 @@ fn message_key(message: &InFlightMessageView) -> (u32, u32, u32, u64, u64) {
 }
 
 const FULL_SIZE_NODE_RADIUS: f64 = 22.0;
+/// Sideways offset of a message's path, which separates the two directions of a link.
+const PATH_OFFSET_PX: f64 = 3.0;
 
 #[component]
 fn MessageMark(
@@ -77,8 +81,8 @@ fn MessageMark(
     let (sent_at, due) = (message.sent_at.0, message.due.0);
     let chord = Memo::new(move |_| {
         layout.with(|layout| match (layout.marks.get(&from), layout.marks.get(&to)) {
-            (Some(source), Some(target)) => {
-                Chord::between(source.0, source.1, target.0, target.1, 3.0)
+            (Some(&(source, source_radius)), Some(&(target, target_radius))) => {
+                Chord::between(source, source_radius, target, target_radius, PATH_OFFSET_PX)
             }
             _ => Chord::default(),
         })

@@ -1,4 +1,6 @@
 //! Cluster drawing shared by the labs: the ring, nodes, clients, messages and partitions.
+//!
+//! The *stage* is the page's main drawing area, and a `frame` is one cluster's rectangle in it.
 
 pub mod arcs;
 pub mod clients;
@@ -47,6 +49,7 @@ pub fn ring_layers(ctx: StageContext, overlay: RingOverlay) -> StageLayers {
     }
 }
 
+/// One background canvas per cluster for the fading trails of messages.
 pub fn trail_canvases(ctx: StageContext) -> impl IntoView {
     let StageContext { player, thumbnail, clusters, .. } = ctx;
     view! {
@@ -62,6 +65,7 @@ struct RingTitle {
     strategy: String,
     vnodes: u32,
     replicas: u32,
+    /// The change in progress, such as `joining n5`; `None` in steady state.
     activity: Option<String>,
 }
 
@@ -120,6 +124,7 @@ pub fn RingView(
     let activity = move || title.get().and_then(|title| title.activity);
     let subtitle = move || {
         let (keys, moved, unavailable, lost) = key_counts.get().unwrap_or_default();
+        // Each part is a CSS class and its text.
         let mut parts = vec![("rest", unit::format_value(keys as f64, "keys"))];
         let mut push_count = |count: u64, class: &'static str, label: &str| {
             if count > 0 {
@@ -136,6 +141,7 @@ pub fn RingView(
         }
         parts
     };
+    // With too many storage nodes to draw individually, each is reduced to a load bar.
     let use_load_bars = Memo::new(move |_| {
         layout.with(|layout| layout.storage_ids.len() > load_bars::MAX_NODE_MARKS)
     });

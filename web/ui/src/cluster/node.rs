@@ -1,4 +1,6 @@
-//! Draws a selectable storage node with its load and status.
+//! Draws a selectable storage node with its status and load. An arc shows its key count relative
+//! to the fullest node, and a `Gauge` its utilization and queue depth. The label shows the node's
+//! `share` of the key space, which the snapshot gives in millionths.
 
 use leptos::prelude::*;
 use web_sys::{KeyboardEvent, MouseEvent};
@@ -116,6 +118,8 @@ pub fn NodeMark(
                 .unwrap_or_default()
         })
     };
+    // "!" marks a running node that has an active fault.
+    let is_degraded = move || node_text(display::status_symbol) == "!";
     let anchor = move || position.get().map_or("middle", |position| position.anchor);
     view! {
         <g
@@ -150,7 +154,7 @@ pub fn NodeMark(
                     y=move || format_px(label_offset().y)
                 >
                     <tspan>{move || state.with(|state| state.as_ref().map(|node| unit::format_value(node.keys as f64, "keys")))}</tspan>
-                    <tspan class="node-doing" class:node-ails=move || node_text(display::status_symbol) == "!" x=move || format_px(label_offset().x) dy="1.25em">
+                    <tspan class="node-doing" class:node-ails=is_degraded x=move || format_px(label_offset().x) dy="1.25em">
                         {move || {
                             let status = node_text(display::status_label);
                             let annotation_text = annotations();

@@ -9,6 +9,7 @@ use shardlab_layout::point::format_px;
 
 const MAX_DRAWN_PAIRS: usize = 60;
 
+/// `layout.marks` holds the center and radius of each drawn node, by node ID.
 #[component]
 pub fn PartitionLines(player: Player, layout: Memo<ClusterLayout>) -> impl IntoView {
     let pairs = Memo::new(move |_| {
@@ -52,8 +53,9 @@ pub fn PartitionLines(player: Player, layout: Memo<ClusterLayout>) -> impl IntoV
                     .into_iter()
                     .filter_map(|(from, to, one_way)| {
                         layout.with(|layout| {
-                            let (source, target) = (layout.marks.get(&from)?, layout.marks.get(&to)?);
-                            let chord = Chord::between(source.0, source.1 + 6.0, target.0, target.1 + 6.0, 0.0);
+                            let (source, source_radius) = *layout.marks.get(&from)?;
+                            let (target, target_radius) = *layout.marks.get(&to)?;
+                            let chord = Chord::between(source, source_radius + 6.0, target, target_radius + 6.0, 0.0);
                             let middle = chord.at(0.5);
                             let rotation = chord.angle_degrees();
                             Some(

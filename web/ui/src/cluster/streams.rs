@@ -1,4 +1,7 @@
 //! Draws data transfers between nodes as ribbons whose width shows the rate.
+//!
+//! `layout.marks` holds the center and radius of each drawn node, by node ID. A ribbon has three
+//! paths: a wide invisible click target, a translucent band and moving dashes.
 
 use std::collections::BTreeSet;
 
@@ -10,6 +13,12 @@ use crate::player::{Player, SelectedItem};
 use shardlab_layout::chord::{Chord, stream_width};
 use shardlab_layout::point::format_px;
 use shardlab_layout::unit;
+
+/// Negative, so that ribbons curve toward the center of the cluster.
+const RIBBON_BEND: f64 = -0.22;
+const DASH_SPEED_PX_PER_SECOND: f64 = 48.0;
+/// The dash animation repeats with this period.
+const DASH_CYCLE_MICROS: u64 = 4_000_000;
 
 #[component]
 pub fn Streams(player: Player, layout: Memo<ClusterLayout>, thumbnail: bool) -> impl IntoView {
@@ -66,9 +75,9 @@ fn StreamMark(
     });
     let path = move || {
         layout.with(|layout| match (layout.marks.get(&pair.0), layout.marks.get(&pair.1)) {
-            (Some(source), Some(target)) => {
-                Chord::between(source.0, source.1, target.0, target.1, 0.0)
-                    .curved_path(layout.geometry.center, -0.22)
+            (Some(&(source, source_radius)), Some(&(target, target_radius))) => {
+                Chord::between(source, source_radius, target, target_radius, 0.0)
+                    .curved_path(layout.geometry.center, RIBBON_BEND)
             }
             _ => String::new(),
         })
@@ -106,7 +115,10 @@ fn StreamMark(
         }
     };
     // Animate from simulated time, so that the dashes stop when playback does.
-    let dash_offset = move || format_px(-((player.clock.get() % 4_000_000) as f64 / 1e6) * 48.0);
+    let dash_offset = move || {
+        let seconds = (player.clock.get() % DASH_CYCLE_MICROS) as f64 / 1e6;
+        format_px(-seconds * DASH_SPEED_PX_PER_SECOND)
+    };
     view! {
         <g class="stream" data-role="stream" data-link=move || format!("{}~{}", names.get().0, names.get().1) role=(!thumbnail).then_some("button")
             tabindex=(!thumbnail).then_some("0")

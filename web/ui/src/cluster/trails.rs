@@ -12,6 +12,9 @@ use crate::player::session::{MessageClass, MessagePathView, NodeId, Session};
 use shardlab_layout::chord::{Chord, progress};
 use shardlab_layout::point::{Point, Rect, format_px};
 
+/// Sideways offset in pixels that separates the two directions of a link.
+const DIRECTION_OFFSET: f64 = 3.0;
+
 #[component]
 pub fn TrailCanvas(
     player: Player,
@@ -27,6 +30,8 @@ pub fn TrailCanvas(
         layout.with(|layout| {
             let geometry = &layout.geometry;
             let extent = |point: Point| geometry.center.distance(point) + geometry.node_radius;
+            // `client_group` is one symbol for many clients. `inner_nodes` are the clients and
+            // controllers that are drawn individually.
             let client_group = layout.client_group.iter().map(|(_, position)| *position);
             let clients =
                 layout.inner_nodes.iter().map(|(_, position)| *position).chain(client_group);
@@ -38,11 +43,13 @@ pub fn TrailCanvas(
     });
     Effect::new(move || {
         let Some(canvas) = canvas_ref.get() else { return };
-        painter.set_value(TrailPainter::new(&canvas, bounds.get().2));
+        let (_, _, side) = bounds.get();
+        painter.set_value(TrailPainter::new(&canvas, side));
     });
     let traffic = player.shared_memo(Traffic::watch);
     Effect::new(move || {
         let (left, top, _) = bounds.get();
+        // The player is throttled when there are too many events to animate individually.
         let throttled = player.throttled.get();
         let trails = traffic.with(|Traffic { now, paths, deliveries }| {
             // Use dots in dense traffic, where lines would overlap.
@@ -50,9 +57,9 @@ pub fn TrailCanvas(
             layout.with_untracked(|layout| {
                 let trail =
                     |from: NodeId, to: NodeId, class: MessageClass, fraction: Option<f64>| {
-                        let (source, target) =
-                            (layout.marks.get(&from.0)?, layout.marks.get(&to.0)?);
-                        let chord = Chord::between(source.0, source.1, target.0, target.1, 3.0);
+                        let &(source, source_radius) = layout.marks.get(&from.0)?;
+                        let &(target, target_radius) = layout.marks.get(&to.0)?;
+                        let chord = Chord::between(source, source_radius, target, target_radius, DIRECTION_OFFSET);
                         let point = fraction.map_or(chord.end, |fraction| chord.at(fraction));
                         Some(Trail {
                             start: (chord.start.x - left, chord.start.y - top),

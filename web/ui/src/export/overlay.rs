@@ -6,6 +6,9 @@ use web_sys::Element;
 
 use shardlab_layout::point::format_px;
 
+/// Horizontal offset of a legend symbol from its item's left edge, in pixels.
+const SYMBOL_OFFSET_X: f64 = 15.0;
+
 /// Reproduces the legend's on-screen layout, starting at y = `top`.
 pub(super) fn legend(legend: &Element, top: f64) -> String {
     let entry = |item: &Element, left: f64| {
@@ -17,7 +20,7 @@ pub(super) fn legend(legend: &Element, top: f64) -> String {
             top + bounds.top() - legend.get_bounding_client_rect().top() + bounds.height() / 2.0;
         Some(format!(
             r#"<g transform="translate({} {})"><path d="{}" style="fill:{};stroke:{}"/><text x="11" y="4" style="fill:{};font:12px system-ui,sans-serif">{}</text></g>"#,
-            format_px(bounds.left() - left + 15.0),
+            format_px(bounds.left() - left + SYMBOL_OFFSET_X),
             format_px(y),
             shape.get_attribute("d")?,
             style(&shape, "fill")?,

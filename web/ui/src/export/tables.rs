@@ -1,4 +1,7 @@
 //! Exports HTML tables, including bar tables, as rows of cells or as SVG.
+//!
+//! A *bar table* is a bar chart of one metric with a row per cluster. One cell of each row holds
+//! the bar, a line at the mean and a whisker for the range across seeds.
 
 use std::fmt::Write as _;
 use wasm_bindgen::JsCast;
@@ -10,6 +13,8 @@ use super::{Captions, SvgImage};
 const CHAR_WIDTH: usize = 8;
 const LINE_HEIGHT: usize = 20;
 const BAR_WIDTH_CHARS: usize = 30;
+const NORMAL_WEIGHT: u32 = 400;
+const BOLD_WEIGHT: u32 = 700;
 const ROW_SELECTOR: &str = "caption, tr";
 
 /// The displayed captions and rows of all tables under `root`.
@@ -33,8 +38,7 @@ pub fn text_rows(root: &Element) -> Vec<Vec<String>> {
 /// One row per bar, with times in seconds and ratios as fractions. `None` if there are no bars.
 #[must_use]
 pub fn numeric_rows(root: &Element) -> Option<Vec<Vec<String>>> {
-    // Columns: metric name, cluster, raw value, formatted value, and spread across seeds.
-    let header = ["figure", "cluster", "value", "shown", "least – median – most over seeds"];
+    let header = ["metric", "cluster", "value", "formatted", "min – median – max over seeds"];
     let mut rows = vec![header.map(String::from).to_vec()];
     for table in query_all(root, ".bar-table[data-metric]") {
         for (row, cells) in
@@ -82,12 +86,12 @@ impl SvgImage {
         }
         let (mut svg, mut y, mut right) =
             (String::new(), LINE_HEIGHT, captions.footer.len().max(captions.title.len()));
-        push_text(&mut svg, (CHAR_WIDTH, y), 700, captions.title);
+        push_text(&mut svg, (CHAR_WIDTH, y), BOLD_WEIGHT, captions.title);
         for (row, line) in query_all(root, ROW_SELECTOR).iter().zip(&lines) {
             let (mut x, is_caption) = (1, line.len() == 1);
             y += if is_caption { LINE_HEIGHT * 3 / 2 } else { LINE_HEIGHT };
             for (width, cell) in widths.iter().zip(line) {
-                push_text(&mut svg, (x * CHAR_WIDTH, y), if is_caption { 700 } else { 400 }, cell);
+                push_text(&mut svg, (x * CHAR_WIDTH, y), if is_caption { BOLD_WEIGHT } else { NORMAL_WEIGHT }, cell);
                 x += cell.chars().count().max(*width);
             }
             if let parts @ [_, ..] = &query_all(row, ".bar-room > *")[..] {
@@ -112,6 +116,7 @@ impl SvgImage {
                             svg,
                             r#"<path d="M{from} {y}m0 5v-20" stroke="black" stroke-dasharray="2 2"/>"#
                         ),
+                        // The whisker.
                         _ => write!(
                             svg,
                             r#"<path d="M{from} {y}m0-1v-8m0 4h{length}m0-4v8" stroke="black" fill="none"/>"#
@@ -123,7 +128,7 @@ impl SvgImage {
             right = right.max(x);
         }
         let _ = write!(svg, r#"<a href="{}">"#, escape_xml(captions.link));
-        push_text(&mut svg, (CHAR_WIDTH, y + 2 * LINE_HEIGHT), 400, captions.footer);
+        push_text(&mut svg, (CHAR_WIDTH, y + 2 * LINE_HEIGHT), NORMAL_WEIGHT, captions.footer);
         Self::with_background(&(svg + "</a>"), (right + 2) * CHAR_WIDTH, y + 3 * LINE_HEIGHT)
     }
 
@@ -132,9 +137,10 @@ impl SvgImage {
     pub fn with_printed_link(&self, link: &str) -> Self {
         let (width, mut y) = (self.width as usize, self.height as usize);
         let mut svg = format!(r#"{}<g font-size="8">"#, self.text);
+        // At this font size a character is about 5 px wide. Four characters are left as margin.
         for chunk in link.as_bytes().chunks(width.max(100) / 5 - 4) {
             y += 10;
-            push_text(&mut svg, (CHAR_WIDTH, y), 400, &String::from_utf8_lossy(chunk));
+            push_text(&mut svg, (CHAR_WIDTH, y), NORMAL_WEIGHT, &String::from_utf8_lossy(chunk));
         }
         Self::with_background(&(svg + "</g>"), width, y + 8)
     }

@@ -2,17 +2,19 @@
 
 use shardlab_runtime::session::{EventView, Session};
 
+const EVENTS_PER_BATCH: u32 = 4096;
+
 /// Formats the trace as a JSON array with one event per line.
 #[must_use]
 pub fn trace_json(session: &Session) -> String {
     let mut text = String::from("[\n");
     let mut from = 0;
     loop {
-        let events = session.events(from, 4096);
+        let events = session.events(from, EVENTS_PER_BATCH);
         let Some(last) = events.last() else { break };
         let next = last.seq + 1;
         for event in &events {
-            if text.len() > 2 {
+            if text.len() > "[\n".len() {
                 text.push_str(",\n");
             }
             text.push_str(&event_json(event));

@@ -10,8 +10,7 @@ pub struct Trail {
     pub start: (f64, f64),
     /// The message's current (x, y) position.
     pub position: (f64, f64),
-    /// CSS class that selects the color: `ask` (request), `tell` (response), `data` or `rule`
-    /// (control message).
+    /// Selects the color: `request`, `response`, `data` or `control`.
     pub color_class: &'static str,
     /// Draws only a dot, for dense traffic.
     pub dot: bool,
@@ -23,6 +22,7 @@ pub struct TrailPainter {
     context: CanvasRenderingContext2d,
     canvas: HtmlCanvasElement,
     side_px: f64,
+    /// The colors of requests, responses, data and control messages, in that order.
     colors: [String; 4],
     colors_read_at_ms: f64,
     blank: bool,
@@ -71,6 +71,7 @@ impl TrailPainter {
         if clear {
             context.clear_rect(0.0, 0.0, self.side_px, self.side_px);
         } else {
+            // Three time constants fit in `FADE_MS`, after which 5% of a trail remains.
             let fade = 1.0 - f64::exp(-elapsed / FADE_MS * 3.0);
             let _ = context.set_global_composite_operation("destination-out");
             context.set_global_alpha(fade.clamp(0.05, 1.0));

@@ -2,6 +2,9 @@
 //!
 //! Views track the slowest signal that suffices: `clock` changes every frame, `revision` when
 //! events occur, and `throttled_revision` and `run_revision` a few times a second.
+//!
+//! The session simulates the run ahead of the playback position. A *verdict* is the result of an
+//! `expect` statement, and a *narrated* scenario is one with captions.
 
 pub mod playback;
 pub mod selection;
@@ -25,7 +28,7 @@ use session::{Edit, ExecutionBudget, Progress, Snapshot, Time, TimelineLanes};
 pub static EXECUTION_BUDGET: ExecutionBudget =
     ExecutionBudget::new(|_| playback::wall_clock_ms() as u32);
 
-/// Owned, serializable data derived from a session. Views read view models and never node state directly.
+/// Owned, serializable data derived from a session. Views never read node state directly.
 pub trait ViewModel: Serialize + PartialEq + Send + Sync + 'static {}
 
 impl<T: Serialize + PartialEq + Send + Sync + 'static> ViewModel for T {}
@@ -56,6 +59,7 @@ pub struct Player {
     pub missed_breakpoint: RwSignal<Option<String>>,
     /// At most two items.
     pub selection: RwSignal<Vec<SelectedItem>>,
+    /// The diagram that the stage, the page's main drawing area, shows.
     pub stage_mode: RwSignal<StageMode>,
     /// State at the current time.
     pub snapshot: Memo<Snapshot>,
@@ -65,6 +69,7 @@ pub struct Player {
     pub progress: RwSignal<Option<Progress>>,
     /// Time of an event before which the run halts because it would block the page.
     pub halted: RwSignal<Option<Time>>,
+    /// The key whose location the user is inspecting.
     pub lookup_key: RwSignal<String>,
     /// Unset at first, so that a narrated scenario does not give away its outcome.
     pub verdicts_revealed: RwSignal<bool>,
@@ -343,7 +348,7 @@ impl Player {
         Memo::new(move |_| {
             let now = Time(self.verdicts_withheld().then(|| self.clock.get())?);
             self.lanes
-                .with(|lanes| lanes.verdicts.iter().map(|it| it.0.at).filter(|at| *at > now).min())
+                .with(|lanes| lanes.verdicts.iter().map(|(marker, _)| marker.at).filter(|at| *at > now).min())
         })
     }
 

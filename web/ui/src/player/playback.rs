@@ -1,4 +1,9 @@
 //! Playback: the animation frame loop, time-sliced look-ahead, seeking and stepping.
+//!
+//! *Look-ahead* simulates the run beyond the displayed time. The *stage* is the cluster drawing.
+//! Playback is *throttled* when there are too many events to animate individually; views then
+//! refresh only a few times a second. A run *halts* before an event that would freeze the page.
+//! `seq` is the sequence number of a trace event.
 
 use leptos::prelude::*;
 use leptos_use_raf_fn::{Pausable, UseRafFnOptions, use_raf_fn_with_options};
@@ -17,15 +22,19 @@ const LOOKAHEAD_PLAYING_MS: f64 = 5.0;
 const LOOKAHEAD_PAUSED_MS: f64 = 12.0;
 /// Applies while nothing can be shown until the work finishes.
 const LOOKAHEAD_BLOCKED_MS: f64 = 24.0;
+/// A frame is late if it starts more than this long after the previous one.
 const LATE_FRAME_MS: f64 = 25.0;
+/// Assumed duration of the first frame, at about 60 Hz.
+const FIRST_FRAME_MS: f64 = 16.0;
 /// Per-frame budget for advancing the playhead, checked after each step.
 const ADVANCE_BUDGET_MS: f64 = 24.0;
 const ADVANCE_STEPS: u64 = 8;
 const LOOKAHEAD_BATCH_EVENTS: u32 = 100;
-/// Interval between `run_revision` updates.
+const BREAKPOINT_BATCH_EVENTS: u32 = 512;
+/// Interval between updates of views of the whole run, such as the timeline, during look-ahead.
 const RUN_REFRESH_MS: f64 = 220.0;
 const REDUCED_MOTION_STEP_MS: f64 = 500.0;
-/// Interval between `throttled_revision` updates during playback.
+/// Interval between updates of rate-limited views of the current state during playback.
 const REFRESH_MS: f64 = 120.0;
 
 thread_local! {
@@ -49,8 +58,10 @@ pub struct FrameState {
     last_frame_at: Option<f64>,
     run_refreshed_at: f64,
     lookahead_done: bool,
+    /// The fraction of a simulated microsecond carried over to the next frame.
     fractional_micros: f64,
     refreshed_at: f64,
+    /// Position in the trace at the last refresh, used to measure the event rate.
     refreshed_seq: u32,
     /// No refresh has happened since playback started.
     just_started: bool,
@@ -123,12 +134,13 @@ impl Player {
         is_due
     }
 
-    /// Calls [`Self::frame`] on every animation frame while `animating` is set.
+    /// Calls [`Self::on_frame`] on every animation frame while `animating` is set.
     pub(super) fn drive_frames(self) {
         let options = UseRafFnOptions::default().immediate(false);
         let Pausable { pause, resume, .. } =
             use_raf_fn_with_options(move |frame| self.on_frame(frame.timestamp), options);
-        // Pausing inside the callback would leave a frame requested, and resuming would then start a second loop.
+        // Pausing inside the callback would leave a frame requested, and resuming would then start
+        // a second loop.
         Effect::new(move || if self.animating.get() { resume() } else { pause() });
     }
 
@@ -136,7 +148,7 @@ impl Player {
         let Some(mut state) = self.frame_state.try_get_value() else { return };
         let elapsed = state
             .last_frame_at
-            .map_or(16.0, |last| (timestamp_ms - last).clamp(0.0, MAX_FRAME_DELTA_MS));
+            .map_or(FIRST_FRAME_MS, |last| (timestamp_ms - last).clamp(0.0, MAX_FRAME_DELTA_MS));
         state.last_frame_at = Some(timestamp_ms);
         let playing = self.playing.get_untracked() && !state.is_follower;
         let reduced_motion = self.reduced_motion.get_untracked();
@@ -154,6 +166,7 @@ impl Player {
         // In the results view, finishing the run matters more than frame rate.
         let animated = self.stage_mode.get_untracked() != StageMode::Results;
         let late = elapsed > LATE_FRAME_MS && animated && self.throttled.get_untracked();
+        // Back off quickly after a late frame, recover slowly, and leave at least 1 ms of budget.
         state.lookahead_backoff_ms = (state.lookahead_backoff_ms + if late { 2.0 } else { -0.05 })
             .clamp(0.0, LOOKAHEAD_PLAYING_MS - 1.0);
         // Only one player on the page looks ahead per frame.
@@ -257,7 +270,7 @@ impl Player {
         self.read(|session| {
             let mut seq = session.seq_after(Time(from));
             loop {
-                let events = session.events(seq, 512);
+                let events = session.events(seq, BREAKPOINT_BATCH_EVENTS);
                 let last = events.last()?.seq;
                 for event in events {
                     if event.at.0 > to {
@@ -307,7 +320,8 @@ impl Player {
         self.request_frames();
     }
 
-    /// Synchronizes with `leader`, advancing rather than seeking where possible.
+    /// Synchronizes with `leader`, the player that drives the clock, advancing rather than seeking
+    /// where possible.
     pub fn follow(self, leader: Self) {
         let (micros, playing) = (leader.clock.get(), leader.playing.get());
         self.halted.track();

@@ -1,9 +1,10 @@
-//! The stage's display mode and its URL encoding.
+//! The display mode of the stage (the page's main drawing area), and its URL encoding.
 
 use shardlab_runtime::session::Session;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum StageMode {
+    /// Diagram of the clusters' nodes.
     #[default]
     Nodes,
     /// Space-time diagram.
@@ -37,6 +38,7 @@ impl StageMode {
         if self == current { Self::Nodes } else { self }
     }
 
+    /// Scenarios that compare alternatives open on their results.
     #[must_use]
     pub fn default_for(session: &Session) -> Self {
         if session.is_comparison() { Self::Results } else { Self::Nodes }

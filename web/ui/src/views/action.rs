@@ -49,9 +49,11 @@ pub fn node_actions(node: &NodeSnapshot) -> Vec<ScenarioAction> {
     actions
 }
 
+/// Actions that partition a node from the others or slow it down.
 #[must_use]
 pub fn link_actions(node: &NodeSnapshot) -> [ScenarioAction; 2] {
     let name = &node.name;
+    // `slow n1 none` cancels an earlier slowdown.
     let (label, factor) = match node.slowed {
         true => ("Restore speed", "none"),
         false => ("Slow down", "10x"),
@@ -104,9 +106,11 @@ pub fn crash_buttons(
         let name = node.to_owned();
         let crash = move |()| {
             player.inject_at(micros, &format!("crash {name}"));
-            // The crash renumbers later events, so select the node instead of the event.
+            // The stage is the area in which the cluster is drawn.
             focus("stage");
-            player.select(SelectedItem::Node(name.clone()), false);
+            // The crash renumbers later events, so select the node instead of the event.
+            let extend_selection = false;
+            player.select(SelectedItem::Node(name.clone()), extend_selection);
         };
         view! { <Button label=format!("Crash {node} {when} {event_label}") icon="crash" class="small" data_role=format!("kill-{when}") on_press=crash /> }
     };

@@ -5,6 +5,7 @@ use shardlab_layout::point::format_px;
 
 #[component]
 pub fn Badge(
+    /// The radius of the node, in pixels.
     radius: Memo<f64>,
     /// An empty string hides the badge.
     #[prop(into)]

@@ -23,6 +23,8 @@ const MARGIN_TOP: f64 = 10.0;
 const MARGIN_BOTTOM: f64 = 34.0;
 const LABEL_GAP: f64 = 15.0;
 const CHAR_WIDTH: f64 = 6.6;
+const MIN_X_TICK_GAP_PX: f64 = 74.0;
+const MIN_Y_TICK_GAP_PX: f64 = 32.0;
 
 /// Further series reuse the colors with dashed lines.
 const PALETTE_SIZE: usize = 8;
@@ -51,6 +53,7 @@ fn series_label(name: &str) -> String {
 fn ExportMenu(
     #[prop(into)] title: Signal<String>,
     drawing: NodeRef<html::Div>,
+    /// Produces the rows of the CSV export.
     #[prop(into)] table: Callback<(), Vec<Vec<String>>>,
 ) -> impl IntoView {
     let link = move || {
@@ -66,17 +69,18 @@ fn ExportMenu(
                 Captions { title: &title, footer: &footer, link: &link },
             ));
         };
-        // The preceding element holds the legend.
+        // The preceding element is the readout line, which shows the legend.
         let legend = drawing.previous_element_sibling()?.text_content()?;
+        let extra_height = 0.0;
         SvgImage::capture(
             &chart,
             Captions { title: &title, footer: &footer, link: &link },
-            (0.0, &legend),
+            (extra_height, &legend),
         )
     };
     let export_csv = move |()| {
         let mut rows = table.run(());
-        // Strip the best and worst symbols.
+        // Comparison tables mark their best and worst values with these symbols.
         rows.iter_mut().flatten().for_each(|cell| cell.retain(|ch| !['★', '▼'].contains(&ch)));
         // Append the title and the share link as extra columns.
         let width = rows.iter().map(Vec::len).max().unwrap_or(0);
@@ -143,6 +147,7 @@ fn ChartFrame(
     /// Called with the x pixel on click or Enter.
     #[prop(into)]
     on_pick: Callback<f64>,
+    /// Produces the rows of the CSV export.
     #[prop(into)] table: Callback<(), Vec<Vec<String>>>,
     children: Children,
 ) -> impl IntoView {
@@ -262,7 +267,7 @@ fn x_tick_labels(
     height: f64,
     format_value: &dyn Fn(f64) -> String,
 ) -> impl IntoView + use<> {
-    let ticks = x_axis.ticks(74.0);
+    let ticks = x_axis.ticks(MIN_X_TICK_GAP_PX);
     let label = |value: f64| {
         view! { <text class="chart-tick" x=format_px(x_axis.to_pixel(value)) y=format_px(height - MARGIN_BOTTOM + 14.0) text-anchor="middle">{format_value(value)}</text> }
     };
@@ -272,6 +277,7 @@ fn x_tick_labels(
 /// The parts of a chart that depend on neither the clock nor the cursor.
 fn plot_body(plot: &Plot, (x_axis, y_axis): (Axis, Axis)) -> impl IntoView + use<> {
     let (left, right) = (x_axis.start_px, x_axis.end_px);
+    // Shading marks the periods of active faults, and a band marks an expected range of values.
     let shaded_ranges = plot.shaded_ranges.iter().map(|(from, to)| {
         let (x, end) = (x_axis.to_pixel(*from), x_axis.to_pixel(*to));
         view! { <rect class="chart-shade" x=format_px(x) width=format_px((end - x).max(1.0)) y=format_px(MARGIN_TOP) height=format_px(y_axis.start_px - MARGIN_TOP)></rect> }
@@ -290,7 +296,7 @@ fn plot_body(plot: &Plot, (x_axis, y_axis): (Axis, Axis)) -> impl IntoView + use
             {edges.collect_view()}
         }
     });
-    let grid_lines = y_axis.ticks(32.0).into_iter().map(|value| {
+    let grid_lines = y_axis.ticks(MIN_Y_TICK_GAP_PX).into_iter().map(|value| {
         let y = format_px(y_axis.to_pixel(value));
         view! {
             <line class="chart-rung" x1=format_px(left) x2=format_px(right) y1=y.clone() y2=y.clone()></line>
@@ -299,6 +305,7 @@ fn plot_body(plot: &Plot, (x_axis, y_axis): (Axis, Axis)) -> impl IntoView + use
     });
     let is_scatter = plot.is_scatter();
     let lines = plot.lines.iter().enumerate().map(|(index, line)| {
+        // A line that later lines overlap is drawn wider, so that it stays visible.
         let modifier = match plot.overlap_count(index) {
             _ if is_scatter => " dot",
             0 => "",

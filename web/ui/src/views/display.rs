@@ -3,6 +3,9 @@
 use crate::player::session::{InFlightMessageView, MemberStatus, NodeSnapshot, PowerState, Role};
 use shardlab_layout::unit;
 
+/// A node's share of the key space and its utilization are in parts per million.
+const PPM_SCALE: f64 = 1e6;
+
 #[must_use]
 pub fn status_label(node: &NodeSnapshot) -> &'static str {
     match (node.power, node.member_status, node.role) {
@@ -72,18 +75,19 @@ pub fn describe_node(node: &NodeSnapshot) -> String {
             node.name,
             status_label(node),
             unit::count(node.keys as f64),
-            unit::percent(f64::from(node.share) / 1e6)
+            unit::percent(f64::from(node.share) / PPM_SCALE)
         ),
         Role::Controller => format!("{}, {}", node.name, status_label(node)),
         Role::IdGenerator => format!("{}, ID generator, {}", node.name, status_label(node)),
         Role::Client => format!("{}, client, {}", node.name, status_label(node)),
+        // An analyzer computes which node would own each key, without simulating the nodes.
         Role::Analyzer => format!("{}, placement analysis", node.name),
         Role::Replica => format!("{}, replica, {}", node.name, status_label(node)),
     };
     let load = node.queue.map(|queue| {
         format!(
             ", utilization {}, {queue} messages queued",
-            unit::percent(f64::from(node.utilization) / 1e6)
+            unit::percent(f64::from(node.utilization) / PPM_SCALE)
         )
     });
     summary + &fault_suffix(node) + &load.unwrap_or_default()

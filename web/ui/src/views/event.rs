@@ -6,7 +6,7 @@ use crate::player::session::{EventView, TimelineLane};
 use crate::player::{Player, SelectedItem};
 use shardlab_layout::unit;
 
-/// CSS class and symbol of the event's lane.
+/// CSS class and symbol of the event's lane, the row of the timeline for its kind of event.
 #[must_use]
 pub fn lane_style(event: &EventView) -> (&'static str, &'static str) {
     match event.lane {
@@ -40,7 +40,8 @@ pub fn EventLine(player: Player, event: EventView) -> impl IntoView {
     }
 }
 
-/// Includes the content, because an edit can give a sequence number to a different event.
+/// Identifies a list row. The key includes the content, because editing the scenario can give a
+/// sequence number to a different event.
 fn row_key(event: &EventView) -> (u32, u64, String, String) {
     (event.seq, event.at.0, event.node_name.clone(), event.text.clone())
 }
@@ -109,7 +110,7 @@ mod tests {
             cause: None,
             lane: TimelineLane::Network,
             category: EventCategory::TimerFired,
-            kind: "rang",
+            kind: "timer-fired",
             text: text.to_owned(),
         }
     }

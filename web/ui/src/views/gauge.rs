@@ -15,7 +15,8 @@ struct Load {
 const PPM_PER_PERCENT: u32 = 10_000;
 const MAX_QUEUE_LINES: u32 = 8;
 
-/// A utilization bar, and a stack with one line per doubling of the queue.
+/// A utilization bar inside the node with index `id`, and beside it a stack with one line per
+/// doubling of its queue length. `radius` is that of the drawn node, in pixels.
 #[component]
 pub fn Gauge(player: Player, id: u32, radius: Memo<f64>) -> impl IntoView {
     let load = player.watch_snapshot(move |snapshot| {
@@ -36,6 +37,7 @@ pub fn Gauge(player: Player, id: u32, radius: Memo<f64>) -> impl IntoView {
     let stack = move || {
         let (radius, mut path) = (radius.get(), String::new());
         for line in 0..load.get().map_or(0, |load| load.queue_lines) {
+            // The lines are 7 px long and stack upwards, 3.5 px apart, to the left of the node.
             let y = radius * 0.7 - f64::from(line) * 3.5;
             let _ = write!(path, "M{} {}h-7", format_px(-radius - 7.0), format_px(y));
         }

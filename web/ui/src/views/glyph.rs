@@ -1,4 +1,4 @@
-//! Message glyphs, shared by the stage and the legend.
+//! Message glyphs, shared by the cluster diagram and its legend.
 
 use crate::player::session::MessageClass;
 use shardlab_layout::point::format_px;

@@ -1,4 +1,4 @@
-//! Label and value rows for the inspector.
+//! Label and value rows for the inspector, the panel that describes the selected item.
 
 use leptos::prelude::*;
 

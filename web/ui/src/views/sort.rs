@@ -13,7 +13,7 @@ impl Default for TableSort {
 }
 
 impl TableSort {
-    /// `value` takes a column index and a row index.
+    /// The row indexes in display order. `value` takes a column index and a row index.
     pub fn sorted_indices(self, count: usize, value: &dyn Fn(usize, usize) -> f64) -> Vec<usize> {
         let mut indices: Vec<usize> = (0..count).collect();
         if let Some((column, descending)) = self.0.get() {
@@ -24,8 +24,13 @@ impl TableSort {
         indices
     }
 
+    /// A header cell whose button sorts by `column`: ascending at first, then alternating.
     pub fn header(self, column: usize, name: &str, content: AnyView) -> impl IntoView + use<> {
-        let descending = move || self.0.get().filter(|sort| sort.0 == column).map(|sort| sort.1);
+        // `None` unless the table is sorted by this column.
+        let descending = move || {
+            let (sorted_column, is_descending) = self.0.get()?;
+            (sorted_column == column).then_some(is_descending)
+        };
         let aria_sort = move || {
             descending().map(|descending| if descending { "descending" } else { "ascending" })
         };

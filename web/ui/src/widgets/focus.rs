@@ -5,8 +5,9 @@ use wasm_bindgen::JsCast;
 
 /// Directive that puts an element in the tab order: `use:focusable`.
 ///
-/// With `erase_components`, a rerendered element has its attributes removed and set again, and Chromium blurs an
-/// element that loses `tabindex`. Leptos does not remove attributes set by a directive.
+/// With Leptos's `erase_components` build flag, a rerendered element has its attributes removed and
+/// set again, and Chromium blurs an element that loses `tabindex`. Leptos does not remove
+/// attributes set by a directive.
 #[allow(clippy::needless_pass_by_value, reason = "Leptos passes the element by value")]
 pub fn focusable(element: web_sys::Element) {
     let _ = element.set_attribute("tabindex", "0");

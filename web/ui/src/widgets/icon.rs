@@ -7,6 +7,7 @@ fn stroke_path(name: &str) -> &'static str {
         "back" => "M10 3L5 8l5 5",
         "step" => "M4 3.5l5 4.5-5 4.5zM12 3.5v9",
         "step-back" => "M12 3.5L7 8l5 4.5zM4 3.5v9",
+        // Step to the next message.
         "message" => "M2.5 8h7M7 5l3 3-3 3M13 3.5v9",
         "restart" => "M12.8 6.2A5.2 5.2 0 1 0 13.2 9M13 3v3.4H9.6",
         "to-start" => "M3.5 3.5v9M12.5 3.5L6.5 8l6 4.5z",
@@ -18,6 +19,7 @@ fn stroke_path(name: &str) -> &'static str {
         "crash" => "M9 1.8L4 9h3.4L6.6 14.2 12 6.6H8.4z",
         "wipe" => "M3.5 12.5h9M5.2 10.2l5-6.4 2.6 2-5 6.4H6.4z",
         "leave" => "M9.5 3H3.5v10h6M7 8h6.5M11 5.5L13.5 8 11 10.5",
+        // A network partition.
         "cut" => "M2.5 8h3.2M10.3 8h3.2M7 4.8l-.8 6.4M9.8 4.8L9 11.2",
         "slow" => "M8 2.5a5.5 5.5 0 1 0 0 11 5.5 5.5 0 0 0 0-11M8 5v3.2l2 1.4",
         "share" => {
@@ -29,7 +31,9 @@ fn stroke_path(name: &str) -> &'static str {
         }
         "moon" => "M12.800 9.600A5.400 5.400 0 0 1 6.400 3.200a5.400 5.400 0 1 0 6.400 6.400z",
         "system" => "M2.500 3.500h11v7h-11zM6 13h4M8 10.500V13",
+        // A keyboard.
         "keys" => "M2 4.500h12v7H2zM4.500 7h.01M7 7h.01M9.500 7h.01M11.800 7h.01M5.500 9.300h5",
+        // A question mark.
         "why" => {
             "M5.800 6.100a2.200 2.200 0 1 1 3.300 1.900c-.8.5-1.100.8-1.100 1.700M8 12.200v.01"
         }

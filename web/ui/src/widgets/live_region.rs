@@ -3,7 +3,7 @@
 use leptos::prelude::*;
 use std::time::Duration;
 
-/// Throttles announcements over two seconds, keeping only the latest.
+/// Announces a message at once, then waits two seconds and announces only the latest one since.
 #[component]
 pub fn LiveRegion(#[prop(into)] announcement: Signal<String>) -> impl IntoView {
     let announced = RwSignal::new(String::new());

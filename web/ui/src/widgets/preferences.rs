@@ -4,7 +4,8 @@ use codee::string::FromToStringCodec;
 use leptos::prelude::*;
 use leptos_use_storage::{UseStorageOptions, use_local_storage_with_options};
 
-/// A stored preference; the empty string means unset. If storage is unavailable, the value lives in memory.
+/// A stored preference; the empty string means unset. If storage is unavailable, the value lives in
+/// memory.
 #[must_use]
 pub fn use_stored(name: &str) -> (Signal<String>, WriteSignal<String>) {
     // Rearranging one tab must not rearrange the others.

@@ -40,9 +40,11 @@ pub fn Scrubber(
         }
     };
     let on_pointer_down = move |event: PointerEvent| {
+        // Only the primary button drags.
         if event.button() != 0 {
             return;
         }
+        // Event markers on the timeline handle their own clicks.
         let on_mark = event
             .target()
             .and_then(|target| target.dyn_into::<web_sys::Element>().ok())
@@ -77,6 +79,8 @@ pub fn Scrubber(
         event.stop_propagation();
         on_scrub.run(action);
     };
+    let current_ms = move || times_ms.with(|(current, _)| *current);
+    let end_ms = move || times_ms.with(|(_, end)| *end);
     view! {
         <div
             class="scrubber"
@@ -95,8 +99,8 @@ pub fn Scrubber(
                 tabindex="0"
                 aria-label="Simulated time, in milliseconds"
                 aria-valuemin="0"
-                aria-valuemax=move || three_decimals(times_ms.get().1)
-                aria-valuenow=move || three_decimals(times_ms.get().0)
+                aria-valuemax=move || three_decimals(end_ms())
+                aria-valuenow=move || three_decimals(current_ms())
                 aria-valuetext=move || time_label.get()
                 data-role="playhead"
                 on:keydown=on_keydown

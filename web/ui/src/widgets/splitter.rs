@@ -18,8 +18,8 @@ pub struct PanelWidth {
 }
 
 impl PanelWidth {
-    /// A width stored under `name`. Until the user sets it, it is `default` in a window of at least 1440 pixels and
-    /// shrinks in proportion in a narrower one.
+    /// A width stored under `name`. Until the user sets it, it is `default` in a window of at least
+    /// 1440 pixels and shrinks in proportion in a narrower one.
     #[must_use]
     pub fn stored(name: &str, default: f64, limits @ (min, max): (f64, f64)) -> Self {
         let (stored, store) = use_stored(name);
@@ -46,13 +46,13 @@ pub fn Splitter(
     #[prop(optional)]
     right: bool,
 ) -> impl IntoView {
-    let PanelWidth { pixels: width, limits, store } = width;
+    let PanelWidth { pixels: width, limits: (min_width, max_width), store } = width;
     // The pointer's x position and the panel's width when the drag began.
     let drag_start = RwSignal::new(None::<(f64, f64)>);
     let node = NodeRef::<html::Div>::new();
     let sign = if right { -1.0 } else { 1.0 };
     let resize = move |next: f64| {
-        store.set((next.clamp(limits.0, limits.1) as i32).to_string());
+        store.set((next.clamp(min_width, max_width) as i32).to_string());
     };
     let on_pointer_down = move |event: PointerEvent| {
         if let Some(element) = node.get_untracked() {
@@ -87,8 +87,8 @@ pub fn Splitter(
             tabindex="0"
             aria-orientation="vertical"
             aria-label=label
-            aria-valuemin=(limits.0 as i64).to_string()
-            aria-valuemax=(limits.1 as i64).to_string()
+            aria-valuemin=(min_width as i64).to_string()
+            aria-valuemax=(max_width as i64).to_string()
             aria-valuenow=move || (width.get() as i64).to_string()
             on:pointerdown=on_pointer_down
             on:pointermove=drag

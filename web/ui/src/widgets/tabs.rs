@@ -12,7 +12,7 @@ pub fn Tabs(
     tabs: Vec<(&'static str, &'static str)>,
     selected: RwSignal<&'static str>,
 ) -> impl IntoView {
-    let names: Vec<&'static str> = tabs.iter().map(|tab| tab.0).collect();
+    let names: Vec<&'static str> = tabs.iter().map(|(name, _)| *name).collect();
     let on_keydown = move |event: KeyboardEvent| {
         let count = names.len();
         let Some(index) = names.iter().position(|name| *name == selected.get_untracked()) else {
@@ -63,5 +63,6 @@ fn scroll_panel_into_view(name: &str) -> Option<()> {
     let top =
         document().get_element_by_id(&format!("tab-{name}"))?.get_bounding_client_rect().top();
     let height = window().inner_height().ok()?.as_f64()?;
+    // A tab in the bottom 30 % of the viewport moves up to 40 % from the top.
     (top > height * 0.7).then(|| window().scroll_by_with_x_and_y(0.0, top - height * 0.4))
 }

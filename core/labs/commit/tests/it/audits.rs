@@ -1,4 +1,11 @@
 //! Cost and crash recovery of audits, clocks, Raft groups, Calvin and escrow.
+//!
+//! `transfers` declares a bank whose accounts start at 100. Node `c` runs the clients. An *audit*
+//! reads and sums all balances. `hybrid 2ms` selects hybrid logical clocks with that maximum error,
+//! and the *oracle* is the timestamp oracle.
+//!
+//! Under `escrow` and `counters`, all shards withdraw from account 1. `stock-drift` is the largest
+//! withdrawn amount that some shard has not learned of, and `oversold` is the overdraft.
 
 use shardlab_base::Time;
 use shardlab_lab_commit::{Process, inspect};
@@ -33,6 +40,7 @@ fn parallel_commits_save_one_consensus_round() {
                 scenario.replace("at 10ms", "at 200ms").replace("latency 1ms", "latency 10ms");
             let session = run(LABS, &scenario);
             assert_eq!(violations(&session), NO_VIOLATIONS);
+            // Latency in milliseconds; each message delay is 10 ms.
             assert_eq!(
                 metric_millionths(&session, "latency") / 1_000,
                 (delays + 2 * rounds) * 10,
@@ -72,6 +80,7 @@ fn assert_survives_every_crash_point(options: &str, invariants: &str) {
     let mut outcome_counts = [0, 0];
     for (node, at) in &crash_points {
         let is_replica = options.contains("replicas") && *node != "c";
+        // Restart quickly, or after a long outage; a replica instead stays down for good.
         for restart_at in [Some(at + 2_000), (!is_replica).then_some(at + 900_000)] {
             let restart =
                 restart_at.map(|at| format!("at {at}us restart {node}\n")).unwrap_or_default();
@@ -84,6 +93,7 @@ fn assert_survives_every_crash_point(options: &str, invariants: &str) {
                 .find_map(inspect::bank)
                 .expect("the scenario declares a bank");
             let balance = bank.shards[1].accounts.last().expect("n2 has account 2").balance;
+            // The later transfer always adds 1. The interrupted one adds 40 if it committed.
             assert!(balance == 101 || balance == 141, "account 2 has {balance}\n{scenario}");
             let sums = bank.shards.iter().map(|it| it.accounts.iter().map(|it| it.balance).sum());
             assert_eq!(bank.audit_subtotals, sums.collect::<Vec<i64>>(), "{scenario}");

@@ -1,4 +1,8 @@
 //! The transaction tests of DSLabs lab 4, under their original names.
+//!
+//! In the scenarios, an `auditor` sums all accounts and `movers` migrate accounts between shards.
+//! `transferred` and `relocated` count committed transfers and migrations, and `misrouted` counts
+//! attempts sent to an account's former shard. `bank-total` checks that money is conserved.
 
 use shardlab_runtime::session::Session;
 use shardlab_testkit::{assert_holds, run, scale};
@@ -45,6 +49,7 @@ fn transactions_test02_multi_basic() {
 
 #[test]
 fn transactions_test03_no_progress() {
+    // The partition between the two shards blocks the second transfer.
     let script = "at 1s pay 30 from 1 to 2\nat 2s partition n1 | n2\nat 3s pay 30 from 1 to 2\nexpect transferred = 1";
     run_bank(1, RELIABLE, "2 shards, shard-coordinated", script);
 }
@@ -67,7 +72,8 @@ fn transactions_test07_constant_movement() {
         let session = run_bank(1, network, topology, script);
         let balances: Vec<i64> =
             final_accounts(&session).iter().map(|(_, _, balance)| *balance).collect();
-        assert_eq!(balances, balances_from_trace(&session, 12, 100));
+        let (account_count, initial_balance) = (12, 100);
+        assert_eq!(balances, balances_from_trace(&session, account_count, initial_balance));
     }
 }
 

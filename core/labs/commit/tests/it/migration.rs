@@ -1,4 +1,8 @@
 //! Account migration concurrent with transfers.
+//!
+//! `relocate 1 to n2` migrates account 1 to the shard on node `n2`, and a `mover` does so in the
+//! background. Node `c` runs the clients. The metric `relocated` counts committed migrations, and
+//! `misrouted` counts transfer attempts sent to an account's former shard.
 
 use shardlab_lab_commit::{Process, inspect};
 use shardlab_runtime::session::Session;
@@ -44,6 +48,8 @@ pub(crate) fn balances_from_trace(
     let events = events(session);
     let (mut requested, mut balances) =
         (std::collections::BTreeMap::new(), vec![initial_balance; count]);
+    // Matches each `requests <transfer>: <legs>` event with `<transfer> is committed`. The legs name
+    // the amount, the source account and the destination account.
     for event in &events {
         if let Some((name, legs)) =
             event.text.strip_prefix("requests ").and_then(|it| it.split_once(": "))
@@ -61,6 +67,8 @@ pub(crate) fn balances_from_trace(
     }
     balances
 }
+
+/// Account `i` starts on shard `i` with a balance of 100.
 
 const BANK: &str = "network latency 1ms\ntransfers 3 shards, 3 accounts = 100, two-phase";
 
@@ -179,8 +187,9 @@ fn lost_forwarding_address_reports_missing_account() {
     assert!(events(&session).iter().any(|it| it.text.ends_with("aborted (account not found)")));
 }
 
-/// The destination never prepared. The checker must notice the loss of an empty account, and
-/// redirects must terminate.
+/// `resolve n2 commit` forces the source to commit a migration that the destination never prepared.
+/// The checker must notice the loss of the account although its balance is zero, and redirects must
+/// terminate.
 #[test]
 fn heuristic_commit_at_source_loses_account() {
     let session = run(

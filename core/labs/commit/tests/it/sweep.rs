@@ -1,4 +1,15 @@
 //! Every commit protocol keeps its invariants under random faults.
+//!
+//! A *bank* is a cluster declared by a `transfers` statement. Among its options:
+//! - `12 accounts = 20` gives each account a balance of 20, and `across 3` spans three shards.
+//! - `auditors` are clients that sum all balances; `movers` migrate accounts between shards.
+//! - `stock` is the balance of an account that every transfer debits. The `stock-drift` metric is
+//!   the amount withdrawn from it that some shard has not heard of.
+//! - `queued` is a saga with asynchronous credits.
+//! - `hybrid 20ms` and `commit-wait 20ms` take snapshots from clocks with that error bound, so the
+//!   tests search for `20ms` to detect either.
+//!
+//! Node `c` hosts the clients.
 
 use shardlab_base::{Rng, Time};
 use shardlab_lab_commit::{Process, inspect};
@@ -222,13 +233,17 @@ fn run_scenario(scenario: &str) -> (u64, Vec<String>) {
     (committed, failures)
 }
 
+fn violations(scenario: &str) -> Vec<String> {
+    let (_, failures) = run_scenario(scenario);
+    failures
+}
+
 /// Like `run_scenario`, but annotates a failure that a longer recovery period would avoid. It still
 /// fails.
 fn run_and_diagnose(scenario: &str) -> (u64, Vec<String>) {
     let (committed, mut failures) = run_scenario(scenario);
     if !failures.is_empty()
-        && extend_for_late_message(scenario)
-            .is_some_and(|longer| run_scenario(&longer).1.is_empty())
+        && extend_for_late_message(scenario).is_some_and(|longer| violations(&longer).is_empty())
     {
         failures[0] += " (passes if the recovery period starts after the slowest message)";
     }
@@ -254,7 +269,9 @@ fn events_lost_in_failover_leave_no_imbalance() {
 fn run_is_extended_only_for_in_flight_message() {
     let scenario_for =
         |seed| fault_scenario(seed, BANKS[7], "").replace(FAULT_MIXES[2], FAULT_MIXES[0]);
-    assert!(run_and_diagnose(&scenario_for(2_797)).1[0].ends_with("after the slowest message)"));
+    // Seed 2797 leaves a very slow message in flight when the faults end; seed 7 does not.
+    let (_, failures) = run_and_diagnose(&scenario_for(2_797));
+    assert!(failures[0].ends_with("after the slowest message)"));
     assert_eq!(extend_for_late_message(&scenario_for(7)), None);
 }
 
@@ -302,6 +319,7 @@ fn sweep(seeds: &[u64], fault_scenario: fn(u64) -> String) {
         let (transfers, violations) = run_and_diagnose(&scenario_for(seed));
         ([transfers], violations)
     });
+    // The sweep must do real work, unless only a single seed is being replayed.
     assert!(scale::is_replay() || transfers > seeds.len() as u64 * 50);
 }
 
@@ -321,7 +339,7 @@ fn planted_bugs_are_detected() {
         // A slow sync widens the window between sending and durability.
         let bug = format!("bug {bug_name}\ndisk sync 40ms\n");
         let fails =
-            |seed: &u64| !run_scenario(&fault_scenario(*seed, BANKS[bank], &bug)).1.is_empty();
+            |seed: &u64| !violations(&fault_scenario(*seed, BANKS[bank], &bug)).is_empty();
         let failing_seed = (1..=60).find(fails);
         println!("{bug_name}: found with seed {failing_seed:?}");
         let seed = failing_seed.unwrap_or_else(|| panic!("{bug_name} was not found in 60 seeds"));
@@ -351,7 +369,7 @@ fn audit_anomalies_and_replicated_bugs_are_detected() {
         ("3 replicas, two-phase", "bug prepare-unlogged", "bank-total"),
     ] {
         let violations_for =
-            |seed| run_scenario(&audited_scenario(seed, options, &format!("{extra}\n"))).1;
+            |seed| violations(&audited_scenario(seed, options, &format!("{extra}\n")));
         let failing_seed =
             (1..=60).find(|seed| violations_for(*seed).iter().any(|it| it.contains(invariant)));
         println!("{options}, {extra}: found with seed {failing_seed:?}");

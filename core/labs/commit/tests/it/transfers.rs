@@ -1,4 +1,13 @@
 //! Cross-shard transfers: protocol costs and recovery from a crash at each step.
+//!
+//! `transfers` declares a bank. Its accounts are assigned round-robin to the shards, so account 1
+//! is on n1, and `6 accounts = 100` gives each a balance of 100. `queued` is a saga whose credits
+//! are asynchronous, and `movers` are clients that migrate accounts. `resolve` forces a heuristic
+//! decision, and `tear` makes a crash tear the node's pending writes.
+//!
+//! The metric `transferred` counts acknowledged commits; `transfer-messages` and `transfer-writes`
+//! count messages and forced log writes per commit. *Imbalance* is the difference between the sum
+//! of all balances and the initial total.
 
 use shardlab_runtime::session::Session;
 use shardlab_testkit::{events, metric_millionths, run, violations};
@@ -95,6 +104,8 @@ fn cost_formulas_and_imbalance_match_measurements() {
         "parallel, hybrid 2ms",
         "calvin",
     ];
+    // `cost.shards` is the minimum and maximum participant count. `cost.formulas` predicts the
+    // messages and the writes, each as a formula's text and its value.
     for (options, shards) in variants.into_iter().flat_map(|options| [(options, 2), (options, 5)]) {
         let session = run(LABS, &single_transfer(options, shards, "end 1s\n"));
         let cost = session
@@ -109,7 +120,10 @@ fn cost_formulas_and_imbalance_match_measurements() {
             ["transfer-messages", "transfer-writes"].map(|name| metric_millionths(&session, name));
         assert_eq!((cost.shards, actual), ((shards, shards), expected), "{options}");
     }
-    for (from, to, expected) in [("1 2 3", "4", Some(20)), ("1 2", "3 4", None)] {
+    // Calvin's messages depend on how many shards are debited. The second case has no formula.
+    for (from, to, predicted_messages, sent_messages) in
+        [("1 2 3", "4", Some(20), 20), ("1 2", "3 4", None, 16)]
+    {
         let pay = format!("at 10ms pay 30 from {from} to {to}");
         let session =
             run(LABS, &format!("transfers 4 shards, 4 accounts, calvin\n{pay}\nend 1s\n"));
@@ -117,9 +131,9 @@ fn cost_formulas_and_imbalance_match_measurements() {
             .final_views::<Process>()
             .find_map(TransferCost::from_view)
             .expect("a transfer committed");
-        assert_eq!(cost.formulas.map(|[(_, messages), _]| messages), expected);
+        assert_eq!(cost.formulas.map(|[(_, messages), _]| messages), predicted_messages);
         let sent = metric_millionths(&session, "transfer-messages") / 1_000_000;
-        assert_eq!(sent, i64::from(expected.unwrap_or(16)));
+        assert_eq!(sent, sent_messages);
     }
     let mixed = run(LABS, &single_transfer("two-phase", 3, "at 500ms pay 1 from 2 to 3\nend 1s\n"));
     let cost = mixed
@@ -143,7 +157,7 @@ fn cost_formulas_and_imbalance_match_measurements() {
     }
 }
 
-/// The time of each event at a node, and the microsecond after it.
+/// The time of each event at a node from the transfer's start (10 ms), and the microsecond after.
 pub(crate) fn crash_points(session: &Session, node: &str) -> Vec<u64> {
     let node_events =
         events(session).into_iter().filter(|it| it.node_name == node && it.at.0 >= 10_000);

@@ -13,7 +13,10 @@ fn maximum_size_table_is_analyzed() {
     );
     let mut session = Session::open(LABS, &scenario);
     assert!(session.diagnostics().is_empty(), "{:?}", session.diagnostics());
-    while !session.compute(100_000) {}
+    let events_per_call = 100_000;
+    while !session.compute(events_per_call) {}
+    // The unsplit layout, the two declared column groups, and one for the remaining columns.
     assert_eq!(session.tables()[0].groups.len(), 4);
+    // `read-after` is the number of bytes that a query reads after the split.
     assert!(session.final_metrics().iter().any(|metric| metric.name == "read-after(t)"));
 }

@@ -1,4 +1,5 @@
-//! Incremental placement analysis gives the same views as a single pass.
+//! A placement analysis (`place`) computes where a strategy puts keys, without simulating nodes.
+//! Computing it in small steps must give the same results as a single pass.
 
 use shardlab_lab_placement::views::{analysis_view, sample_keys};
 use shardlab_runtime::session::{Session, Time};
@@ -11,6 +12,7 @@ const SCENARIO: &str = "place a: jump, 4 nodes\nplace b: ring, 4 nodes\nload a: 
 #[test]
 fn incremental_analysis_matches_single_pass() {
     let mut single_pass = Session::open(LABS, SCENARIO);
+    // `compute` does a bounded amount of work and returns true once the run is complete.
     while !single_pass.compute(1_000) {}
     single_pass.seek(Time(2_000_000));
     let mut incremental = Session::open_incremental(LABS, SCENARIO);

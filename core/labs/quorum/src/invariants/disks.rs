@@ -1,4 +1,8 @@
 //! Tracks disk contents to check durability and convergence.
+//!
+//! `Cells` holds a key's sibling values and causal context, and a *dot* identifies one write. A
+//! key's `holders` are the nodes that store it, and `replaced` covers its superseded writes. `seq`
+//! is the sequence number of the trace event being checked.
 
 use super::overlap::DiskCounts;
 use super::state::{
@@ -13,7 +17,7 @@ use alloc::vec::Vec;
 use shardlab_base::{Duration, NodeId, Time};
 use shardlab_storage::{Key, Version};
 
-/// Shorter divergence is ordinary replication lag and does not count as coverage.
+/// Shorter divergence is ordinary replication lag and is not counted as a reconvergence.
 const MIN_DIVERGENCE: Duration = Duration::millis(100);
 
 impl QuorumChecker {
@@ -52,6 +56,7 @@ impl QuorumChecker {
                 state.acked.iter().map(disks_with_write).collect()
             };
             let before = disks_per_write(state);
+            // Counts the copies of the key's last write, followed by those of each delete.
             let disk_counts =
                 |state: &KeyState| -> Vec<DiskCounts> {
                     let last = state
@@ -145,8 +150,8 @@ impl QuorumChecker {
         }
     }
 
-    /// Reports acknowledged writes that are on no disk although fewer disks failed than
-    /// acknowledged them.
+    /// Reports acknowledged writes that are on no disk. A loss is *excused* if disk faults
+    /// destroyed at least as many copies as were acknowledged.
     pub(super) fn check_durability(&mut self, key: &Key, seq: u32) {
         let state = self.key_state(key);
         let is_lost = |acked: &AckedWrite| !is_on_any_disk(state, acked);

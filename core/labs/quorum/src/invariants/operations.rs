@@ -1,4 +1,8 @@
 //! Checks write acknowledgements and read results against the modelled disk contents.
+//!
+//! A `Dot` (client, counter) identifies a write. `Cells` are a key's sibling values with their
+//! causal context. A write's `replaces` is the set of dots that it supersedes, or `None` under last
+//! write wins (`lww`). `seq` is the trace event at which a violation is reported.
 
 use super::overlap::WriteQuorum;
 use super::state::{
@@ -15,6 +19,8 @@ use shardlab_quorum::Dot;
 use shardlab_storage::{Key, Version};
 
 impl QuorumChecker {
+    /// Registers an operation; `write_version` is `None` for a read. `required` is the requested
+    /// quorum size, and `counts_hints` is whether hints count toward it.
     pub(super) fn on_invoke(
         &mut self,
         op_id: OpId,
@@ -50,6 +56,7 @@ impl QuorumChecker {
         self.pending.insert(op_id, pending);
     }
 
+    /// Records that a coordinator applied a write, which may happen again for each retry.
     pub(super) fn on_coordinated(&mut self, write: &CoordinatedWrite, at: Time, seq: u32) {
         let CoordinatedWrite { client, op, key, version, dot, replaces, is_delete, replicas } =
             write;
@@ -83,7 +90,7 @@ impl QuorumChecker {
                 state.replaced.join(context);
                 state.replaced.observe(previous_dot);
             }
-            // Preloaded records were registered before the conflict resolution mode was known.
+            // Writes loaded before the run were recorded without knowing that the store uses LWW.
             None => {
                 state.lww = true;
                 state.acked.iter_mut().for_each(|acked| acked.lww = true);
@@ -106,6 +113,7 @@ impl QuorumChecker {
         self.update_divergence(key, at);
     }
 
+    /// Checks the coordinator's claim that `copies` replicas and `hints` hint holders stored a write.
     pub(super) fn on_write_acked(
         &mut self,
         op_id: OpId,
@@ -117,6 +125,8 @@ impl QuorumChecker {
         let Some(pending) = self.pending.remove(&op_id) else { return };
         let Some(version) = pending.write_version else { return };
         let required = pending.required_copies();
+        // `local_replicas` is set only for `LOCAL_QUORUM`. `lost_on` lists the nodes that stored the
+        // write but lost it before the acknowledgement.
         let (local_replicas, lost_on, claimed_disks) =
             (pending.local_replicas, pending.lost_on, copies.saturating_add(hints));
         let claimed_replicas = copies;
@@ -131,7 +141,7 @@ impl QuorumChecker {
             (replicas, surviving)
         });
         let copies = copies.max(min_copies).saturating_sub(lost_on.len() as u32);
-        let copies = WriteQuorum::new(copies, local_quorum);
+        let write_quorum = WriteQuorum::new(copies, local_quorum);
         let state = self.key_state(&pending.key);
         state.pending_writes = state.pending_writes.saturating_sub(1);
         state.acked_dots.observe(dot);
@@ -198,12 +208,12 @@ impl QuorumChecker {
             |acked: &AckedWrite| pending.attempts.iter().any(|attempt| supersedes(attempt, acked));
         let uncontended = pending.uncontended && state.writes_started == pending.writes_at_start;
         if uncontended {
-            state.last_write = Some(LastWrite { version, dot, quorum: copies.clone(), is_delete });
+            state.last_write = Some(LastWrite { version, dot, quorum: write_quorum.clone(), is_delete });
             if is_delete {
                 let superseded = state.acked.iter().filter(|acked| always_replaced(acked));
                 let superseded: Vec<Version> = superseded.map(|acked| acked.version).collect();
                 let deleted =
-                    |version| DeletedVersion { version, deleted_by: dot, quorum: copies.clone() };
+                    |version| DeletedVersion { version, deleted_by: dot, quorum: write_quorum.clone() };
                 state.deleted.extend(superseded.into_iter().map(deleted));
                 let excess = state.deleted.len().saturating_sub(MAX_TRACKED_WRITES);
                 state.deleted.drain(..excess);
@@ -219,6 +229,8 @@ impl QuorumChecker {
         self.check_durability(&pending.key.clone(), seq);
     }
 
+    /// Checks a read that `copies` replicas answered. It returned `versions`, of which `live_count`
+    /// are not tombstones.
     pub(super) fn on_read_completed(
         &mut self,
         op_id: OpId,

@@ -1,4 +1,6 @@
 //! Decides whether read and write quorums must intersect, allowing for lost copies.
+//!
+//! A `Dot` identifies one write, and `Cells` holds a key's sibling values and causal context.
 
 use crate::record::Cells;
 use alloc::rc::Rc;
@@ -16,7 +18,7 @@ pub(super) struct WriteQuorum {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct CopyCount {
-    /// Acknowledged copies, minus undetected losses.
+    /// Acknowledged copies, minus those that a replica lost without noticing.
     acked: u32,
     /// Detected losses. A wiped replica rebuilds before serving reads, so it still counts unless
     /// every copy was wiped.

@@ -1,4 +1,7 @@
 //! The checker's model of keys and pending operations.
+//!
+//! A `Dot` (client, counter) identifies a write. `Cells` are a key's sibling values with their
+//! causal context. A *hint* is a write that another node holds for an unreachable replica.
 
 use super::overlap::WriteQuorum;
 use crate::record::{Cells, PRELOAD_ACTOR, is_tombstone, newest};
@@ -17,7 +20,7 @@ pub(super) struct LastWrite {
     pub(super) is_delete: bool,
 }
 
-/// A deleted version, with the dot and surviving quorum of the delete.
+/// A deleted version, with the dot of the delete and the copies of the delete that still exist.
 #[derive(Clone, Debug)]
 pub(super) struct DeletedVersion {
     pub(super) version: Version,
@@ -32,7 +35,7 @@ pub(super) struct AckedWrite {
     pub(super) dot: Dot,
     /// Last write wins: any greater version supersedes this write.
     pub(super) lww: bool,
-    /// Disks that the coordinator claimed: replicas plus hints.
+    /// The number of copies that the coordinator reported as stored: replicas plus hints.
     pub(super) copies: u32,
     /// Nodes that lost the write and have not recovered it.
     pub(super) lost_on: Vec<NodeId>,
@@ -190,8 +193,8 @@ pub(super) fn has_acked_write(cells: &Cells, acked: &AckedWrite, replaced: &Vers
 }
 
 /// Whether `cells` holds the write or a successor: a greater version under last write wins,
-/// otherwise a write that observed it. Covering the dot while holding neither means that the write
-/// was lost.
+/// otherwise a write that observed it. If the context of `cells` covers the dot but `replaced`
+/// (see `KeyState::replaced`) does not, no writer superseded the write, so it was lost.
 pub(super) fn has_write(
     cells: &Cells,
     (dot, version, lww): (Dot, Version, bool),

@@ -95,6 +95,7 @@ impl Node {
         let (differing_leaves, hashes) = (diff.leaves.len() as u32, diff.compared);
         ctx.trace(QuorumEvent::TreesCompared { peer: from, differing_leaves, hashes });
         if differing_leaves > 0 {
+            // Resume after the ring position at which the previous page for this peer ended.
             let after = self.diff_cursors.remove(&from).unwrap_or(0);
             let bounds = (after, u64::MAX);
             let records: Rc<[Record]> = self

@@ -5,6 +5,10 @@
 //! responses the client waits for. An operation stays pending after the reply, until all have
 //! responded or it times out: late responses drive read repair, and unresponsive replicas get
 //! hints.
+//!
+//! A `Cell` is one version of a key, and `Cells` are its siblings with their causal context. `op`
+//! is the client's operation ID, and `token` is the coordinator's request ID (not a ring token). A
+//! *fence* delays later effects until the key's last write is durable.
 
 use super::Node;
 use crate::bugs::Bug;
@@ -135,7 +139,7 @@ impl Node {
         }
     }
 
-    /// Handles a refusal from a rebuilding replica.
+    /// Handles a refusal from a replica that is still rebuilding its data from its peers.
     pub(super) fn on_read_refused(
         &mut self,
         from: NodeId,
@@ -332,8 +336,8 @@ impl Node {
             // Set after the write, so the timer fires once it is durable.
             ctx.set_timer(Timer::LocalWriteDurable { token }, shardlab_base::Duration::ZERO);
         }
-        // After the local record write: a step's second write can be overtaken, which is harmless
-        // for a hint.
+        // Place hints after the local record write. A step's second disk write can be overtaken by
+        // a later step's, which is harmless for a hint but not for a record.
         if self.config.spec.sloppy {
             let suspected = |replica: &NodeId| self.suspects.contains(replica);
             let suspected: Vec<NodeId> =

@@ -7,6 +7,9 @@
 //! Expiry therefore cannot prevent resurrection. Instead, tombstone collection asks every possible
 //! holder, which replaces shadowed hints with the tombstone and delivers that. Dropping the hint
 //! would be unsafe: the tombstone and the value that it shadows may each be on only one disk.
+//!
+//! A record's `cells` are the versions of its key. A `token` is a request ID that pairs a message
+//! with its acknowledgement.
 
 use super::Node;
 use crate::bugs::Bug;
@@ -42,7 +45,7 @@ impl Node {
         }
         self.expire_hints(ctx);
         let was_empty = self.hints.is_empty();
-        // The TTL runs from `since`, so `Time::NEVER` prevents expiry. A sloppy store's hint TTL is
+        // A TTL that starts at `Time::NEVER` never expires. With sloppy quorums, the hint TTL is
         // already infinite.
         let ttl_start =
             if counts_for_quorum && !self.config.spec.sloppy { Time::NEVER } else { ctx.now };
@@ -97,6 +100,7 @@ impl Node {
             if self.config.spec.lww {
                 resolve_lww(&mut cells);
             }
+            // Skip a hint that has a value which survives the tombstone, or is already replaced.
             if cells.values() != tombstone.cells.values() || cells == *hint.payload.cells {
                 continue;
             }

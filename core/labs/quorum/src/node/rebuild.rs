@@ -21,7 +21,6 @@ use shardlab_base::{Duration, NodeId};
 use shardlab_storage::Key;
 
 const RETRY_INTERVAL: Duration = Duration::millis(250);
-/// Page size.
 const PAGE_RECORDS: usize = 256;
 
 /// For each peer with pages outstanding, the last ring position received.
@@ -66,7 +65,8 @@ impl Node {
         }
     }
 
-    /// Sends the page of shared records after ring position `after`; 0 requests the first page.
+    /// Sends a page of the records that `from` also replicates, starting after ring position
+    /// `after`; 0 requests the first page. `token` identifies the requester's incarnation.
     pub(super) fn on_rebuild_request(
         &mut self,
         from: NodeId,
@@ -90,6 +90,7 @@ impl Node {
             Message::RebuildReply(Box::new(RebuildPage { token, after, until, records })),
         );
     }
+    /// Merges the page of ring positions in `(after, until]`. The last page ends at `u64::MAX`.
 
     pub(super) fn on_rebuild_page(
         &mut self,

@@ -1,9 +1,12 @@
 //! Coordinates scans. Keys are hash-partitioned, so every node is queried.
 //!
-//! All but N − R nodes must respond, which guarantees R replicas of every key. A full page says
-//! nothing about later keys, so the result ends with the earliest full page. If tombstones leave it
-//! short, the client continues from there (Cassandra's short read protection). Scans perform no
-//! read repair.
+//! With N replicas per key and a read quorum of R, all but N − R nodes must respond, which
+//! guarantees R replicas of every key. A full page (a response of `count` records) says nothing
+//! about later keys, so the result ends with the earliest full page. If tombstones leave it short,
+//! the client continues from there (Cassandra's short read protection). Scans perform no read
+//! repair.
+//!
+//! `op` is the client's operation ID, and `token` correlates the nodes' replies with the scan.
 
 use super::Node;
 use crate::machine::ProcessContext;
@@ -72,6 +75,7 @@ impl Node {
             && let Some(scan) = self.scans.remove(&token)
         {
             ctx.cancel_timer(Timer::QuorumTimeout { token });
+            // Delay the reply until this node's pending writes are durable.
             ctx.fence();
             ctx.send(scan.client, Message::ScanReply { op: scan.op, rows: scan.merge_responses() });
         }
@@ -106,6 +110,7 @@ impl PendingScan {
             .filter(|it| it.value != Value::Tombstone);
         // Appending a NUL gives the smallest key after `last_key`.
         let resume_key = last_key.map(|last_key| Key::new(&format!("{last_key}\0")));
-        ScanRows::new(&self.from, live_items.take(count).collect(), resume_key, Vec::new())
+        let covered_partitions = Vec::new();
+        ScanRows::new(&self.from, live_items.take(count).collect(), resume_key, covered_partitions)
     }
 }

@@ -29,6 +29,7 @@ const MIN_GC_INTERVAL: Duration = Duration::millis(250);
 #[derive(Clone, Debug)]
 pub(super) struct PendingPurge {
     record: Record,
+    /// The nodes that have not confirmed yet.
     waiting: Vec<NodeId>,
 }
 
@@ -64,7 +65,7 @@ impl Node {
         self.gc_cursor = expired.last().map(|record| record.key.clone());
         for record in expired {
             if !self.supersede_hints(&record, ctx) {
-                // Never purge in the step that rewrites the key's hints.
+                // A hint for the key is still stored or may be in flight, so the purge must wait.
                 continue;
             }
             let mut waiting: Vec<NodeId> = match self.config.spec.hints {
@@ -85,7 +86,8 @@ impl Node {
             let has_no_peers = waiting.is_empty();
             self.pending_purges.insert(token, PendingPurge { record, waiting });
             if has_no_peers {
-                // One record write per step: a second could be overtaken by a later step's.
+                // Stop after one purge. A step (the handling of one input) may write only one
+                // record, because a second write could be overtaken by that of a later step.
                 self.purge(token, ctx);
                 return;
             }
@@ -106,12 +108,13 @@ impl Node {
         record: &Record,
         ctx: &mut ProcessContext<'_>,
     ) -> bool {
-        // Rebuild pages with older values may be in flight.
+        // While this node refills a wiped disk from its peers, older values may be in flight.
         if !self.is_rebuilt(&record.key) {
             return false;
         }
         let is_replica = self.config.layout.preference_list(&record.key).replicas.contains(&ctx.id);
-        // One record write per step, before any hint writes.
+        // If the merge changes the record, this node has only just learned of the tombstone. That
+        // is the step's one record write, and it must precede any hint writes.
         if is_replica && self.merge_record(record, ReplicationReason::Repair, ctx) {
             return false;
         }

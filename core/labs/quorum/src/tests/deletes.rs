@@ -1,4 +1,7 @@
 //! Deletes and their tombstones.
+//!
+//! `TestCluster::new` takes a seed, a node count, a configuration and the bugs to plant. The first
+//! argument of `put`, `get`, `delete` and `execute` is the index of the client.
 
 use super::*;
 
@@ -24,6 +27,7 @@ fn tombstones_are_purged_without_resurrection() {
         );
         cluster.start(NodeId(2));
         cluster.run(Duration::seconds(8));
+        // Each of the three replicas purges ten tombstones.
         assert!(
             cluster.count_events(|event| matches!(event, QuorumEvent::TombstonePurged(_))) >= 30
         );
@@ -49,6 +53,7 @@ fn delete_while_replica_down(bugs: &[Bug]) -> TestCluster {
     assert_eq!(cluster.get(1, "x"), None);
     cluster.start(cluster.replicas("x")[2]);
     cluster.run(Duration::seconds(5));
+    // The checker observes this read and detects a resurrected value.
     cluster.get(1, "x");
     cluster
 }
@@ -70,6 +75,7 @@ fn skewed_replica_stores_seemingly_expired_tombstone() {
     cluster.crash(replicas[2]);
     cluster.put(0, "x", "one");
     cluster.start(replicas[2]);
+    // With its clock a minute ahead, this replica sees a new tombstone as already expired.
     cluster.with_world(|world, out| world.skew(replicas[2], 60_000_000, out));
     cluster.crash(replicas[1]);
     cluster.delete(0, "x");

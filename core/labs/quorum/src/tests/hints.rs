@@ -1,4 +1,8 @@
 //! Hinted handoff and sloppy quorums.
+//!
+//! `TestCluster::new` takes a seed, a node count, the store's options and the bugs to plant. The
+//! first argument of `put`, `get` and `delete` is a client index. A level of `None` uses the
+//! store's configured quorum. A *strict* store is one without sloppy quorums.
 
 use super::*;
 
@@ -160,7 +164,8 @@ fn quorum_hints_neither_expire_nor_resurrect() {
         0,
         "an undelivered hint should block the purge"
     );
-    cluster.with_world(|world, out| world.skew(hint_holder, -60_000_000, out));
+    let skew_micros = -60_000_000;
+    cluster.with_world(|world, out| world.skew(hint_holder, skew_micros, out));
     cluster.start(hint_holder);
     cluster.run(Duration::seconds(8));
     assert!(cluster.count_events(|event| matches!(event, QuorumEvent::TombstonePurged(_))) >= 3);

@@ -1,4 +1,8 @@
-//! Tests the checker with handwritten trace events.
+//! Tests the invariant checker for leaderless replication with handwritten trace events.
+//!
+//! A `Dot` (actor and counter) identifies a write, and a write's *context* (`replaces`) lists the
+//! writes that it supersedes. `Cells` holds the concurrent values (siblings) of a key. An invariant
+//! is *untested* if nothing happened that could have violated it.
 
 use super::*;
 
@@ -16,6 +20,7 @@ fn unexercised_invariants_are_untested() {
     }
 }
 
+// Node IDs of three clients and of the fallback node that stores hinted writes.
 const WRITER: u32 = 9;
 const OTHER_CLIENT: u32 = 8;
 const THIRD_CLIENT: u32 = 7;
@@ -101,9 +106,9 @@ impl CheckerFixture {
         );
     }
 
-    fn emit(&mut self, node: u32, emit: &QuorumEvent) {
+    fn emit(&mut self, node: u32, event: &QuorumEvent) {
         self.seq += 1;
-        self.checker.observe(NodeId(node), Time(u64::from(self.seq) * 1_000_000), self.seq, emit);
+        self.checker.observe(NodeId(node), Time(u64::from(self.seq) * 1_000_000), self.seq, event);
     }
 
     fn store_record(&mut self, node: u32) {
@@ -116,6 +121,7 @@ impl CheckerFixture {
         self.emit(node, &QuorumEvent::HintStored { hint_id: 0, replica: NodeId(2), record });
     }
 
+    /// Acknowledges the write, claiming that `copies` replicas and `hints` fallback nodes stored it.
     fn acknowledge(&mut self, copies: u32, hints: u32) {
         let dot = self.dot;
         self.emit(WRITER, &QuorumEvent::WriteAcked { op: 1, dot, copies, hints });
@@ -205,6 +211,7 @@ fn only_unrepaired_disk_loss_excuses_lost_write() {
         if is_repaired {
             fixture.store_record(0);
             // Two repaired losses of one disk do not excuse losing the write.
+            // Both replicas lose it by storing an empty record.
             let original = core::mem::take(&mut fixture.cells);
             fixture.store_record(0);
             fixture.store_record(1);
@@ -314,6 +321,7 @@ fn client_crash_clears_pending_writes() {
             THIRD_CLIENT,
             &QuorumEvent::ReadCompleted { op: 1, versions, live_count: 1, copies: 2 },
         );
+        // The read is checked only if the crash has cleared the other client's pending write.
         assert_eq!(
             fixture.checker.untested_reason(QuorumInvariant::ReadsLatestWrite).is_none(),
             crashes
@@ -383,6 +391,8 @@ fn local_quorum_write(storing_nodes: impl Iterator<Item = u32>) -> CheckerFixtur
 
 #[test]
 fn local_quorums_intersect_within_region() {
+    // `region` holds the replicas of a local read, or `None` for a global one. Only a read in the
+    // writer's region must see the write, so only its empty result is checked and found stale.
     for (region, stale_reads) in [(None, 0), (Some(0..3), 0), (Some(3..6), 1)] {
         let mut fixture = local_quorum_write(3..5);
         assert!(fixture.is_durable(), "{}", fixture.checker.summary(QuorumInvariant::Durability));
@@ -403,7 +413,7 @@ fn local_quorums_intersect_within_region() {
             (stale_reads, stale_reads)
         );
     }
-    // An undetected loss removes the intersection guarantee.
+    // Node 3 restarts empty without reporting a wiped disk, so reads need not see the write.
     let mut fixture = local_quorum_write(3..5);
     let (records, hints, replicas) = (Rc::from([]), Rc::from([]), Rc::from([]));
     fixture.emit(

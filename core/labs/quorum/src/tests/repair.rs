@@ -1,4 +1,8 @@
 //! Read repair, anti-entropy and rebuilds.
+//!
+//! `TestCluster::new` takes a seed, the node count, the cluster options and the planted bugs. The
+//! first argument of `put`, `get` and `execute` is a client index. `world` is the simulator, which
+//! appends the resulting trace events to `out`.
 
 use super::*;
 
@@ -71,10 +75,11 @@ fn repair_completes_across_multiple_pages() {
         ..default_spec()
     };
     let mut cluster = TestCluster::new(20, 3, spec, &[]);
-    // More than two pages of keys, all in one Merkle leaf.
+    // More than two repair pages (256 records each) of keys, all in one Merkle leaf.
     let keys = (0..u64::MAX).map(|number| Key::new(&format!("k{number}")));
     let keys =
         keys.filter(|key| key.position() >> (u64::BITS - crate::node::MERKLE_DEPTH) == 0).take(600);
+    // Client IDs follow those of the storage nodes.
     let client = NodeId(cluster.nodes);
     for (number, key) in keys.enumerate() {
         let value = Box::new(Value::Text("v".into()));

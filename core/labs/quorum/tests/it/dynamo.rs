@@ -1,9 +1,9 @@
 //! Compares the number of versions per read with Dynamo (DeCandia et al., SOSP 2007, §6.3).
 //!
-//! The paper attributes divergent shopping carts to concurrent writers, mostly automated clients ("robots"), rather than
-//! to failures. It does not give their frequency, so we calibrate that from its share of
-//! multi-version reads. The test shows that versions are bounded by the number of concurrent
-//! writers and that failures alone create none.
+//! The paper attributes divergent shopping carts to concurrent writers, mostly automated clients
+//! ("robots"), rather than to failures. It does not give their frequency, so we calibrate that from
+//! its share of multi-version reads. The test shows that versions are bounded by the number of
+//! concurrent writers and that failures alone create none.
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -65,7 +65,8 @@ impl TestCluster {
             };
             let (timeout, deadline) = (Duration::millis(150), Duration::millis(600));
             let config = Rc::new(ClientConfig::new((timeout, deadline), router_config));
-            world.add(100 + u64::from(client), Config::Client(config), DiskProfile::default());
+            let rng_stream = 100 + u64::from(client);
+            world.add(rng_stream, Config::Client(config), DiskProfile::default());
         }
         let mut cluster = Self { world, reads_by_version_count: BTreeMap::new(), failed_ops: 0 };
         for node in 0..NODES + CLIENTS {
@@ -132,7 +133,7 @@ impl TestCluster {
     }
 }
 
-/// In each round, every writer reads the cart and writes it back.
+/// In each round, every writer reads the cart and writes it back at the default consistency level.
 fn run_workload(workload: CartWorkload) -> TestCluster {
     let (mut cluster, mut rng) = (TestCluster::new(7), Rng::derive(7, 23));
     for round in 0..workload.rounds {
@@ -145,6 +146,7 @@ fn run_workload(workload: CartWorkload) -> TestCluster {
         for client in 0..writers {
             cluster.submit(client, Request::Get(key.clone(), None));
         }
+        // With failures, wait past the clients' 600 ms deadline so that every operation has ended.
         cluster.run(Duration::millis(if workload.failures { 700 } else { 10 }));
         for client in 0..writers {
             let stamp = (round * u64::from(CLIENTS) + client) as u32;

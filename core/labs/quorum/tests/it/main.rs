@@ -1,7 +1,7 @@
 //! Integration tests of `shardlab-lab-quorum`.
 
 mod dynamo;
-mod pbs;
+mod pbs; // Probabilistically bounded staleness (Bailis et al., 2012).
 mod regressions;
 mod swarm;
 mod sweep;

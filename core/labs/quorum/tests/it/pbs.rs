@@ -80,6 +80,7 @@ type Delivery = Reverse<(u64, u64, u32)>;
 
 struct TestCluster {
     nodes: Vec<Process>,
+    /// The number of completed disk writes, by node.
     durable_writes: Vec<u32>,
     rng: Rng,
     network: NetworkModel,
@@ -207,13 +208,15 @@ impl TestCluster {
         let (op, key, context) = (version as u32, key.clone(), VersionVector::default());
         let dot = Dot { actor: Actor(1), counter: version };
         let put = PutRequest { op, key, cell, dot, context: context, level: None };
-        self.execute(coordinator, Message::Put(Box::new(put))).0
+        let (acked_at, _) = self.execute(coordinator, Message::Put(Box::new(put)));
+        acked_at
     }
 
     /// Returns the newest version read.
     fn get(&mut self, coordinator: NodeId, key: &Key) -> u64 {
         let message = Message::Get { op: 0, key: key.clone(), level: None };
-        match self.execute(coordinator, message).1 {
+        let (_, reply) = self.execute(coordinator, message);
+        match reply {
             Message::GetReply { cells, .. } => {
                 cells.values().iter().map(|(_, cell)| cell.version.0).max().unwrap_or(0)
             }
@@ -269,6 +272,7 @@ fn staleness_matches_pbs_paper() {
     let yammer = NetworkModel::Latency { write: YAMMER_WRITE, other: YAMMER_OTHER };
     println!("model  R W   after      paper measured");
     let mut mismatches = Vec::new();
+    // `quorum` is (R, W). `published` and `tolerance` are percentages of fresh reads.
     for (name, network, quorum, after_ms, published, tolerance) in [
         ("SSD", ssd, (1, 1), 0.0, 97.4, 0.6),
         ("SSD", ssd, (1, 1), 1.85, 99.9, 0.1),

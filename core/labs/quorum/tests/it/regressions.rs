@@ -1,4 +1,15 @@
 //! Regression scenarios for acknowledged writes and read guarantees.
+//!
+//! `n1` is a node and `c1` a client. `by` sets an operation's consistency level, `wait` is the
+//! coordinator's timeout, and `wipe` erases a disk. `nemesis` injects the listed faults at random,
+//! including `lie` (false sync acknowledgements), `replay` (late duplicates) and `jump` (clock
+//! jumps). Among the expectations:
+//!
+//! - `fresh`: no read misses a write that was acknowledged before it began.
+//! - `quorum-intersection`: the same, but only if the quorums intersect and no write was
+//!   concurrent. `checked-reads` counts the reads to which this applies.
+//! - `durable`: the highest acknowledged version of each key survives.
+//! - `failed`: the number of client operations that timed out or were refused.
 
 use shardlab_testkit::{assert_holds, run_headless};
 

@@ -23,6 +23,7 @@ const INVARIANTS: [QuorumInvariant; 4] = [
 fn invariants_hold_under_random_faults() {
     let mut totals = Coverage::default();
     let mut failures = Vec::new();
+    // A quick test run samples 16 seeds from the range; a full one uses all.
     let seeds = scale::seeds(16, 0..=299);
     for &seed in &seeds {
         let run = SwarmRun::simulate(seed, &[]);
@@ -68,6 +69,7 @@ fn invariants_hold_under_random_faults() {
         seeds.len(),
         failures.join("\n")
     );
+    // Unless a single seed is being replayed, the runs must have exercised every mechanism.
     if !scale::is_replay() {
         let runs = seeds.len() as u64;
         let counts = [
@@ -97,7 +99,7 @@ fn invariants_hold_under_random_faults() {
 }
 
 #[test]
-#[ignore = "full tier: searches seeds for bugs that `tests/bugs` pins"]
+#[ignore = "slow: searches seeds for the bugs whose failing cases are pinned in `tests/bugs`"]
 fn every_planted_bug_is_found_by_some_seed() {
     for bug in [Bug::NoTombstones, Bug::DropHints, Bug::BlindRepair, Bug::SloppyStrict] {
         let found = (0..400)

@@ -4,6 +4,7 @@ use shardlab_testkit::{counters, run_headless, scale, sweep, violations};
 
 use crate::LABS;
 
+/// `traffic d` creates clients `d1` and `d2`. The slow links of `d1` make its deletes arrive late.
 const SCENARIO_TEMPLATE: &str = "\
 network  latency 1ms..3ms
 traffic  c: 40/s, 50% get 40% put 10% delete, keys uniform of 6, 5 clients
@@ -27,7 +28,11 @@ const CLUSTERS: [&str; 5] = [
     "quorum 6 nodes, 3 replicas, sloppy, lww, tombstones keep 1s",
 ];
 
-/// All faults, a seed-dependent subset, or repeated wipes.
+/// Fault lists for `nemesis`: all faults, a seed-dependent subset (`mix`), or repeated disk wipes.
+///
+/// `blackout` crashes all nodes, `jump` shifts a wall clock, `tear` tears in-flight writes, `full`
+/// fills a disk, `lie` acknowledges writes before they are durable, and `replay` delivers a late
+/// duplicate of a message.
 const FAULT_MIXES: [&str; 4] = [
     "crash blackout pause wipe partition one-way lose duplicate reorder slow skew jump corrupt tear full lie replay",
     "mix",
@@ -55,6 +60,8 @@ fn invariants_hold_for_all_seeds() {
             "operations",
         ];
         let verdicts = session.verdicts();
+        // An invariant is untested if the run never exercised it. `sweep` sums the counts of all
+        // seeds and fails on any violation.
         let untested = ["quorum-intersection", "no-resurrection", "converged", "no-lost-writes"]
             .map(|name| u64::from(verdicts.iter().any(|it| it.text == name && it.is_untested())));
         let counts = [&counters(&session, names)[..], &untested].concat();
@@ -76,6 +83,6 @@ fn invariants_hold_for_all_seeds() {
     assert!(checked_reads > runs * 100 && repaired_records > runs && purged_tombstones > runs);
     assert!(delivered_hints > runs && operations > runs * 300);
     assert!(untested.iter().all(|count| 10 * count < runs));
-    // Only the minority of schedules that lose a disk exercise the durability invariant.
+    // Only the minority of schedules that lose a disk exercise `no-lost-writes`.
     assert!(10 * durability_untested < 9 * runs);
 }

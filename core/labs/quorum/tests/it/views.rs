@@ -1,4 +1,9 @@
 //! View models and repair mechanisms of the quorum store, checked against real runs.
+//!
+//! In the scenarios, `by ALL`, `by ONE` and `by ANY` are consistency levels. `expect fresh` means
+//! that no read misses a write acknowledged before it began. `wipe` erases a node's disk, after
+//! which it *rebuilds* its data from the other replicas, page by page. `tear` makes the next crash
+//! tear unsynced writes.
 
 use std::fs;
 
@@ -62,7 +67,8 @@ fn key_view_shows_stale_replica_and_hint_holder() {
         .iter()
         .find(|copy| !copy.hints.is_empty())
         .expect("a node should hold a hint");
-    assert_eq!(hint_holder.hints[0].0, "n2");
+    let (hint_target, ..) = &hint_holder.hints[0];
+    assert_eq!(*hint_target, "n2");
     assert!(
         key_view.summary.starts_with("2 of 3 replicas are up to date; stale: n2."),
         "{}",

@@ -1,4 +1,7 @@
 //! Join and leave requests, and execution of admin commands on the leader.
+//!
+//! A pending command is stored with the time at which it was received. `Time::NEVER` instead marks
+//! a command derived from a node's leave request, which does not expire.
 
 use super::LeaderCommand;
 use crate::machine::ProcessContext;
@@ -25,6 +28,7 @@ impl super::Replica {
             initial_voters.get(index).copied()
         });
         match recipient {
+            // A leader is already a member, so its own request can only be to leave.
             Some(to) if to == local_id => self.handle_membership_request(local_id, None),
             Some(to) => ctx.send(to, message),
             None => {}

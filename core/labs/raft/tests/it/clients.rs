@@ -1,4 +1,8 @@
 //! Guarantees of the replicated store as its clients observe them.
+//!
+//! In the scenarios, `agreement` stands for all of Raft's safety invariants. The metric `idle` is
+//! the time since the last commit, `truncated` counts log truncations, and `log` is the peak log
+//! length in entries.
 
 use shardlab_runtime::session::Session;
 use shardlab_testkit::{assert_holds, metric, run_strict};
@@ -119,6 +123,7 @@ fn linearizable_across_client_counts_and_faults() {
 
 #[test]
 fn sequential_writes_do_not_wait_for_heartbeat() {
+    // `closed think 1ms` is a closed loop: the client sends 1 ms after each reply.
     let session = run_and_check(
         "seed 4\nnetwork latency 1ms..3ms\nraft 3 nodes, heartbeat 100ms, election 300ms..600ms\n\
          at 2s traffic c: 1 clients, 100% put, keys uniform of 10, closed think 1ms\nend 12s\n\

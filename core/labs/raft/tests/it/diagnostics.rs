@@ -4,7 +4,8 @@ use shardlab_runtime::session::Session;
 
 use crate::LABS;
 
-/// Runs the scenario to completion despite errors, and returns its first diagnostic.
+/// Runs the scenario to completion despite errors, and returns its first diagnostic as
+/// `line: message`, or an empty string if there is none.
 fn first_diagnostic(text: &str) -> String {
     let mut session = Session::open(LABS, text);
     while !session.compute(100_000) {}

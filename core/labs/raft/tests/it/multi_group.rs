@@ -1,6 +1,7 @@
 //! Multi-group hosts under random faults: each group stays safe, recovers and quiesces.
 //!
-//! Odd seeds run the key-value state machine.
+//! A host runs replicas of several Raft groups. An idle group *quiesces*: it stops its heartbeats
+//! until it is woken. Even seeds replicate a checksum, and odd seeds the key-value state machine.
 
 use std::rc::Rc;
 
@@ -86,7 +87,8 @@ impl TestApp for Kv {
             value: Some(Value::Text(format!("{number};").into())),
             expected: None,
         };
-        Rc::new(Command::new(u64::from(number % 3), number / 3, Rc::new([op])))
+        let (session, sequence) = (u64::from(number % 3), number / 3);
+        Rc::new(Command::new(session, sequence, Rc::new([op])))
     }
     fn state_size(state: &Rc<KvStore>) -> u64 {
         state.items().count() as u64
@@ -112,6 +114,7 @@ struct Coverage {
 struct FaultRun<A: TestApp> {
     world: World<Host<A>>,
     rng: Rng,
+    /// One invariant checker for each group, indexed by group ID.
     checkers: Vec<RaftChecker>,
     coverage: Coverage,
     hosts: u32,
@@ -132,6 +135,7 @@ impl<A: TestApp> FaultRun<A> {
             ..LinkProfile::default()
         };
         let mut world = World::new(seed, links);
+        // `linger` is how long a host batches writes and messages before flushing them.
         let linger = [Duration::ZERO, Duration::micros(500)][rng.below(2) as usize];
         for host in 0..hosts {
             let members = |group: u32| {
@@ -303,7 +307,7 @@ impl<A: TestApp> FaultRun<A> {
                 }
             }
             17 => {
-                // Only shrink a group before any data loss: two voters tolerate none.
+                // Shrink a group only if no data has been lost: two voters tolerate no loss.
                 let mut voters = self.replica_hosts(group);
                 if self.rng.below(3) == 0 && !self.has_lost_data {
                     voters.retain(|it| *it != host);
@@ -444,6 +448,7 @@ impl<A: TestApp> FaultRun<A> {
 fn groups_stay_safe_under_faults_and_quiesce() {
     let mut total = Coverage::default();
     let mut failed_runs = Vec::new();
+    // A quick run samples 8 of these seeds.
     for seed in scale::seeds(8, 0..=99) {
         let (coverage, failures) = match seed % 2 {
             0 => FaultRun::<ChecksumApp>::new(seed).run_and_check(),
@@ -484,6 +489,7 @@ fn groups_stay_safe_under_faults_and_quiesce() {
         ("a membership changed", total.membership_changes),
         ("a log was compacted", total.compactions),
     ];
+    // A replay runs a single seed, which cannot cover every situation.
     for (label, count) in counts {
         assert!(scale::is_replay() || count > 0, "not covered by any seed: {label}");
     }

@@ -1,4 +1,9 @@
 //! Under random faults the store keeps Raft's invariants, stays linearizable and recovers.
+//!
+//! `nemesis` injects random faults of the listed kinds: `mix` is a random subset of all kinds,
+//! `members` a membership change and `transfer` a leadership transfer. `agreement` covers Raft's
+//! safety invariants, `fresh` requires that reads see acknowledged writes, and `idle` is the time
+//! since the last commit. `pieces of` sets the snapshot chunk size.
 
 mod membership;
 
@@ -10,7 +15,7 @@ use crate::LABS;
 const TEMPLATE: &str = "\
 network  latency 1ms..3ms
 traffic  c: 40/s, 50% get 30% put 10% cas 10% append, keys uniform of 5, 5 clients
-nemesis  MIX, every 300ms..1500ms, lasting 200ms..2s, from 1s, until 20s
+nemesis  {faults}, every 300ms..1500ms, lasting 200ms..2s, from 1s, until 20s
 end      30s
 expect   agreement
 expect   linearizable
@@ -38,12 +43,13 @@ fn scenario(seed: u64) -> String {
     // initial members again after the faults end.
     let node_count: usize = if cluster.starts_with("raft 3") { 3 } else { 5 };
     let names: Vec<String> = (1..=node_count).map(|number| format!("n{number}")).collect();
-    let body = TEMPLATE.replace("MIX", mix);
+    let body = TEMPLATE.replace("{faults}", mix);
     format!("seed {seed}\n{cluster}\n{body}at 22000ms members {}\n", names.join(" "))
 }
 
 #[test]
 fn invariants_hold_under_random_faults() {
+    // A quick run samples 12 of the seeds. `sweep` sums their counters and reports their failures.
     let seeds = scale::seeds(12, 1..=400);
     let [elections, truncations, snapshots_installed, duplicate_commands, operations] =
         sweep(&seeds, |seed| {
@@ -55,6 +61,7 @@ fn invariants_hold_under_random_faults() {
             let names = ["elections", "truncated", "installed", "deduplicated", "operations"];
             (counters(&session, names), failed.chain(find_unrequested_change(&session)).collect())
         });
+    // Check coverage, unless a single seed is being replayed.
     if !scale::is_replay() {
         let runs = seeds.len() as u64;
         assert!(

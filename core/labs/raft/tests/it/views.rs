@@ -38,8 +38,9 @@ fn entry_history_covers_proposal_to_apply() {
         .iter()
         .find(|entry| entry.text == "put x 1")
         .expect("the write should be in the log");
+    let cluster = 0;
     let steps =
-        session.explain(|history| entry_history::explain(history, 0, entry.index, entry.term));
+        session.explain(|history| entry_history::explain(history, cluster, entry.index, entry.term));
     let position = |prefix: &str| steps.iter().position(|step| step.text.starts_with(prefix));
     let proposed = position("proposes the entry").expect("missing proposal step");
     let committed = position("commits the entry").expect("missing commit step");
@@ -54,7 +55,7 @@ fn entry_history_covers_proposal_to_apply() {
     assert_eq!(applied, 5);
     assert!(
         session
-            .explain(|history| entry_history::explain(history, 0, entry.index, entry.term + 1))
+            .explain(|history| entry_history::explain(history, cluster, entry.index, entry.term + 1))
             .is_empty()
     );
 }
@@ -140,9 +141,11 @@ fn client_history_stops_at_cursor() {
         run_to_end("seed 4\nend 3s\nraft 3 nodes\nat 1s c1: put x 1\nat 2s c1: get x\n");
     session.seek(Time(1_500_000));
     let client = clients(&session)[0].id;
-    assert_eq!(session.client_log(client, 9).len(), 2, "expected one request and its reply");
+    // The log lists the newest event first.
+    let max_lines = 9;
+    assert_eq!(session.client_log(client, max_lines).len(), 2, "expected one request and its reply");
     session.seek(Time(3_000_000));
-    let log_lines = session.client_log(client, 9).into_iter().map(|event| event.text);
+    let log_lines = session.client_log(client, max_lines).into_iter().map(|event| event.text);
     let log_lines: Vec<String> = log_lines.collect();
     assert!(
         log_lines.len() == 4 && log_lines[0] == "x = 1" && log_lines[3].contains("put x"),
@@ -153,6 +156,7 @@ fn client_history_stops_at_cursor() {
 #[test]
 fn series_extend_through_idle_time() {
     let session = run_to_end("seed 4\nend 3s\nraft 3 nodes\nat 1s c1: put x 1\n");
+    // The two committed entries are the leader's no-op and the put.
     for (name, last) in [("elections", 1.0), ("committed", 2.0), ("throughput", 0.0)] {
         let series = session.series(name).unwrap_or_default();
         let until = series.bucket_width.0 * series.values.len() as u64;
@@ -199,10 +203,12 @@ fn series_match_final_metrics() {
     let metrics = session.final_metrics();
     let metric_value = |name: &str| {
         let metric = metrics.iter().find(|item| item.name == name);
+        // Metric values are in millionths.
         metric.map_or(0.0, |item| item.value as f64 / 1e6)
     };
     assert_eq!(committed.last().copied(), Some(metric_value("committed")));
     assert_eq!(series_values("elections").last().copied(), Some(metric_value("elections")));
+    // The `log` metric is the peak log length on any node.
     assert_eq!(series_values("log").into_iter().fold(0.0, f64::max), metric_value("log"));
 }
 

@@ -135,7 +135,7 @@ impl Storage {
         }
     }
 
-    /// Replies with the offered keys that are absent or older here.
+    /// Replies with the indexes of the offered keys that are absent or older here.
     pub(super) fn on_offer(
         &mut self,
         from: NodeId,
@@ -155,6 +155,8 @@ impl Storage {
             // The sender's map has not arrived yet; it will retry.
             return;
         }
+        // This planted bug skips forwarding writes during a migration. Comparing versions here
+        // would repair the damage and hide the bug.
         let ignore_versions = self.config.bugs.contains(&Bug::NoForward);
         let is_missing = |key: &Key, version: Version| {
             let existing = self.items.get(key);
@@ -165,6 +167,7 @@ impl Storage {
             .filter(|(_, (key, version))| is_missing(key, *version))
             .map(|(index, _)| index)
             .collect();
+        // The reply promises durability, so it waits for unsynced writes to these keys.
         if keys.iter().any(|(key, _)| self.unsynced.contains(key.position())) {
             ctx.fence();
         }

@@ -1,4 +1,7 @@
 //! Streams keys to their next owners during a topology change.
+//!
+//! The cluster map's `version_floor` is a lower bound on the versions written under that map. A
+//! member that was suspected of failure uses it to catch up on only the writes that it missed.
 
 use super::stream::{InFlightBatch, Stream};
 use super::{BATCH_TIMEOUT, RETRANSMIT_INTERVAL, Storage};
@@ -189,6 +192,7 @@ impl Storage {
         ctx: &mut ProcessContext<'_>,
     ) {
         if epoch == self.cluster_map.epoch && self.reported_epoch == epoch {
+            // Forget the earlier report, so that it is sent again.
             self.reported_epoch = 0;
             self.report_phase_done(me, ctx);
         }

@@ -12,6 +12,7 @@ use shardlab_storage::Item;
 pub(super) struct Stream {
     pub(super) items: Rc<Vec<Item>>,
     pub(super) cursor: usize,
+    /// Unacknowledged batches by batch ID.
     pub(super) in_flight: BTreeMap<u32, InFlightBatch>,
     pub(super) acked_keys: u64,
     pub(super) acked_bytes: u64,

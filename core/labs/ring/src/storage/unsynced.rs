@@ -1,7 +1,8 @@
 //! Tracks keys with pending disk writes.
 //!
 //! Memory is updated before the disk, so reads and acknowledgements of these keys must wait behind
-//! a fence.
+//! a fence, which delays a node's replies until its earlier writes are durable. A key is identified
+//! by its hash, which is its position on the ring.
 
 use super::Storage;
 use crate::machine::ProcessContext;

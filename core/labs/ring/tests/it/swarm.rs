@@ -85,7 +85,7 @@ fn run(scenario: &str) -> Session {
     session
 }
 
-/// The value of a metric by its name, in its base unit.
+/// A metric's final value, converted from millionths to whole units.
 fn metric(session: &Session, name: &str) -> i64 {
     let metrics = session.final_metrics();
     metrics.iter().find(|it| it.name == name).map_or(0, |it| it.value / 1_000_000)
@@ -141,7 +141,8 @@ fn run_schedule(schedule: &RingFaultSchedule) -> RunResult {
 
 #[test]
 fn guarantees_hold_under_random_faults() {
-    // Always run all seeds: runs are cheap, and a smaller sample would miss the rare fake fsync.
+    // Always run all seeds: runs are cheap, and a smaller sample would miss the rare fault in which
+    // a disk acknowledges writes that are not durable.
     let results = scale::par_map(&scale::seeds(160, 1..=160), |seed| {
         let schedule = RingFaultSchedule::from_seed(*seed);
         let result = run_schedule(&schedule);
@@ -181,6 +182,7 @@ fn guarantees_hold_under_random_faults() {
         "{} of {runs} schedules violate their guarantee; the first is:\n{first_failure}",
         failures.len()
     );
+    // The coverage checks below need the whole sweep, not a replay of selected seeds.
     if scale::is_replay() {
         return;
     }
@@ -189,8 +191,8 @@ fn guarantees_hold_under_random_faults() {
     assert!(moved > runs / 3 && operations > 300 * runs as i64);
 }
 
-/// Writes are acknowledged without nodes that are down, so the nemesis must count those like lost
-/// disks.
+/// A write is acknowledged without the replicas that are down. Before it wipes a disk, the nemesis
+/// (the random fault injector) must therefore count each such replica as a lost copy.
 #[test]
 fn nemesis_wipes_stay_within_fault_tolerance() {
     let (mut wiped_disks, mut failing_seeds) = (0, Vec::new());
@@ -203,6 +205,7 @@ fn nemesis_wipes_stay_within_fault_tolerance() {
         );
         let mut session = Session::open(LABS, &scenario);
         session.run_to_end();
+        // Count wipes by their markers in the timeline's fault lane.
         wiped_disks +=
             session.lanes().faults.iter().filter(|mark| mark.text.contains("disk")).count();
         if session.verdicts()[0].holds != Some(true) {
@@ -217,7 +220,7 @@ fn nemesis_wipes_stay_within_fault_tolerance() {
 }
 
 /// Regression: the last serving owner lost its disk while the others were catching up, causing a
-/// stale read.
+/// stale read. `mix` picks fault kinds by seed, and the `fresh` invariant forbids stale reads.
 #[test]
 fn nemesis_mix_causes_no_stale_reads() {
     let (mut event_count, mut failing_seeds) = (0, Vec::new());

@@ -1,4 +1,4 @@
-//! Split, merge and balancing commands.
+//! Split, merge and balancing commands. A *region* is a shard that covers a contiguous key range.
 
 use super::{Controller, ControllerCommand, ControllerError};
 use crate::configuration::{ConfigChange, Configuration, MAX_SHARDS, ShardId};
@@ -84,6 +84,7 @@ impl Configuration {
         to: GroupId,
         reason: ConfigChange,
     ) -> Result<ConfigDelta, ControllerError> {
+        // A group has zero capacity while it is still joining.
         self.group(to).filter(|group| group.capacity > 0).ok_or(ControllerError::UnknownGroup)?;
         if self.owner(shard).is_none_or(|owner| owner == to) {
             return Err(ControllerError::InvalidShard);
@@ -103,6 +104,9 @@ impl Controller {
         })
     }
 }
+
+/// The first argument of `Controller::execute` is the command ID. Operator commands are numbered in
+/// the order of issue, so one that arrives after a higher ID was delayed.
 
 #[cfg(test)]
 mod tests {
@@ -193,7 +197,7 @@ mod tests {
         let move_to = |to| ControllerCommand::MoveKey("x".into(), GroupId(to));
         controller.execute(50, &move_to(2)).expect("move should succeed");
         assert_eq!(controller.execute(40, &move_to(1)), Err(ControllerError::Superseded));
-        // Automatic commands do not supersede operator commands.
+        // Automatic commands (those wrapped in `IfEpoch`) do not supersede operator commands.
         let automatic = ControllerCommand::IfEpoch(
             3,
             Rc::new(ControllerCommand::Split { key: "t".into(), cause: SplitCause::Size(9) }),

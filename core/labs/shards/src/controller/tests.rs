@@ -1,4 +1,8 @@
-//! Controller command tests.
+//! Tests of the controller, which assigns shards to replica groups.
+//!
+//! The first argument of `execute` is a command ID. A repeated ID is a duplicate, and an operator's
+//! command supersedes those with lower IDs for the same shard or group. A group joins without
+//! shards and receives its share with the `Ready` command.
 
 use super::*;
 use crate::topology::Topology;
@@ -18,7 +22,7 @@ fn bootstrapped(groups: u32, shards: usize) -> Controller {
     let mut controller = Controller::default();
     let (epoch, reason, regions) = (1, ConfigChange::Initial, None);
     let initial_config = Configuration {
-        epoch: epoch,
+        epoch,
         reason,
         owners,
         groups,
@@ -32,7 +36,7 @@ fn bootstrapped(groups: u32, shards: usize) -> Controller {
 fn join(selector: GroupSelector) -> ControllerCommand {
     let machines = (0..6).map(NodeId).collect();
     ControllerCommand::Join {
-        selector: selector,
+        selector,
         capacity: 100,
         replicas: 3,
         machines,
@@ -126,6 +130,7 @@ fn new_group_uses_least_loaded_nodes() {
     let next =
         controller.execute(1, &join(GroupSelector::Home(NodeId(2)))).expect("join should succeed");
     let group = next.group(GroupId(3)).expect("g3 should be a member");
+    // Node 2 created the group; nodes 0 and 4 are the first that hold no replica yet.
     assert_eq!(&*group.machines, &[NodeId(2), NodeId(0), NodeId(4)]);
     // A returning group keeps its ID and placement.
     controller
@@ -167,6 +172,7 @@ fn a_move_is_cancelled_once() {
         controller.execute(1, &ControllerCommand::Cancel(shard)),
         Err(ControllerError::NoMigration)
     );
+    // The target is the other of groups 1 and 2.
     let to = GroupId(3 - from.0);
     controller.execute(2, &ControllerCommand::Move(shard, to)).expect("move should succeed");
     controller.execute(3, &ControllerCommand::Pause(shard)).expect("pause should succeed");

@@ -9,20 +9,25 @@ use serde::{Deserialize, Serialize};
 use shardlab_runtime::client::Outcome;
 
 pub(super) const DEDUP_ENTRY_BYTES: u64 = 20;
+/// Two timestamps.
+const READ_WINDOW_BYTES: u64 = 16;
 
 /// The metadata a target needs before it can serve.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct HandoffState {
     /// Clients not sent in earlier chunks.
     pub clients: ClientStates,
+    /// Version of the shard's latest write.
     version: u64,
+    /// The garbage collection horizon and the highest read timestamp, which keep snapshot reads
+    /// repeatable.
     pub window: ReadWindow,
 }
 
 impl HandoffState {
     #[must_use]
     pub fn bytes(&self) -> u64 {
-        self.clients.bytes() + if self.window == ReadWindow::default() { 0 } else { 16 }
+        self.clients.bytes() + if self.window == ReadWindow::default() { 0 } else { READ_WINDOW_BYTES }
     }
 }
 

@@ -9,9 +9,9 @@
 //! drops their records, except those it lists as unresolved. State therefore grows with clients,
 //! not transactions.
 //!
-//! The commit timestamp is the larger `min_commit_ts` of the two locks. Unlike in TiKV, the
-//! versions may be later, because migration needs increasing versions per region; they are
-//! backdated (`mvcc`).
+//! The commit timestamp is the larger `min_commit_ts` of the two locks. Migration needs versions to
+//! increase within a region (key range), so unlike in TiKV a write may get a version later than its
+//! commit timestamp. It is then backdated: made visible from the commit timestamp (see `mvcc`).
 //!
 //! **Invariant:** `min_commit_ts` is ordered after all earlier reads and writes in the region.
 //!
@@ -57,6 +57,7 @@ tagged!(TxnStep {
 });
 
 impl TxnStep {
+    /// Approximate encoded size: a fixed part, plus a `u32` per unresolved transaction.
     #[must_use]
     pub fn bytes(&self) -> u64 {
         16 + if let Self::Prewrite { unresolved, .. } = self {
@@ -80,7 +81,7 @@ pub enum TxnStatus {
 
 tagged!(TxnStatus {
     0 Locked(payload),
-    1 Committed(a, b),
+    1 Committed(commit_ts, version),
     2 RolledBack,
     3 Forgotten,
 });
@@ -103,6 +104,7 @@ impl TxnLock {
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 struct TxnRecord {
+    /// The client's request sequence number, as in `TxnId`.
     op: u32,
     key: Key,
     status: TxnStatus,
@@ -128,11 +130,14 @@ impl LockTable {
 
     /// Approximate encoded size of each lock and of each client's records.
     pub(super) fn sizes(&self) -> impl Iterator<Item = (ClientId, u64)> {
+        const LOCK_HEADER_BYTES: u64 = 20;
+        const CLIENT_HEADER_BYTES: u64 = 12;
+        const RECORD_BYTES: u64 = 28;
         let key_bytes = |it: &TxnLock| (it.key.text().len() + it.primary.text().len()) as u64;
         let lock_sizes =
-            self.locks.iter().map(move |it| (it.txn_id.0, 20 + key_bytes(it) + it.value.bytes()));
+            self.locks.iter().map(move |it| (it.txn_id.0, LOCK_HEADER_BYTES + key_bytes(it) + it.value.bytes()));
         lock_sizes
-            .chain(self.writers.iter().map(|(id, it)| (*id, 12 + 28 * it.records.len() as u64)))
+            .chain(self.writers.iter().map(|(id, it)| (*id, CLIENT_HEADER_BYTES + RECORD_BYTES * it.records.len() as u64)))
     }
 
     pub(super) fn retain(&mut self, keep: &dyn Fn(ClientId) -> bool) {
@@ -213,6 +218,7 @@ impl ShardData {
                     .map_or_else(|| Ok(self.prewrite(request, primary, unresolved)), Err);
             }
             (TxnStep::Commit(commit_ts) | TxnStep::RollForward(commit_ts), Some(lock)) => {
+                // The request carries the leader's clock only if MVCC is enabled.
                 let now = request.timestamp.map(|now| now.max(*commit_ts));
                 let version = self.write(key, lock.value.clone(), now).version;
                 if now.is_some() {

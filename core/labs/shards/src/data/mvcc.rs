@@ -5,9 +5,11 @@
 //! skew. This is CockroachDB's timestamp cache with one entry per region. The `ReadWindow` survives
 //! splits, merges and migrations.
 //!
-//! Transactional writes are *backdated* to their commit timestamp, as with Percolator's write
-//! column. That entry migrates in the same chunk as its version and is dropped once the GC horizon
-//! passes the version.
+//! A region is a shard that holds a key range.
+//!
+//! Transactional writes are *backdated*: a `BackdatedVersion` makes them visible from their commit
+//! timestamp, like Percolator's write column. It migrates in the same chunk as its version and is
+//! dropped once the GC horizon passes the version.
 //!
 //! **Invariant:** of a key's versions at or below the GC horizon, only the newest is retained.
 
@@ -30,6 +32,7 @@ const LOGICAL_RANGE: u64 = 1_000_000;
 pub struct MvccTimestamp(pub u64);
 
 impl MvccTimestamp {
+    /// The timestamp `offset` before `wall`, capped so that versions cannot overflow.
     #[must_use]
     pub fn before(wall: Time, offset: Duration) -> Self {
         Self((wall.0.saturating_sub(offset.0) / 1_000).min(u64::MAX / LOGICAL_RANGE / 2))
@@ -46,12 +49,14 @@ impl MvccTimestamp {
     }
 }
 
-/// True if `version` belongs to the first write at or after `from`.
+/// Whether no write lies in `from..version`. That holds if `version` has the same write counter as
+/// `from` and the same or a later timestamp.
 #[must_use]
 pub fn is_next_version(from: u64, version: u64) -> bool {
     version.checked_sub(from).is_some_and(|gap| gap.is_multiple_of(LOGICAL_RANGE))
 }
 
+/// The bounds that keep a region's snapshot reads repeatable.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReadWindow {
     /// Reads below this timestamp are rejected.
@@ -103,6 +108,7 @@ impl Keyed for VersionChain {
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(super) struct VersionHistory {
     chains: CowMap<VersionChain>,
+    /// The number of superseded versions.
     count: u64,
     bytes: u64,
 }
@@ -165,11 +171,13 @@ impl ShardData {
         self.window
     }
 
+    /// A copy that has lost its old versions, for a planted bug.
     #[must_use]
     pub fn without_history(&self) -> Self {
         Self { mvcc: None, ..self.clone() }
     }
 
+    /// A copy that has forgotten its reads, for planted bugs.
     #[must_use]
     pub fn without_read_ts(&self) -> Self {
         Self {
@@ -222,15 +230,15 @@ impl ShardData {
         if core::mem::replace(&mut self.window, window) != window {
             self.digest = StableHasher::of(&(self.digest, horizon));
         }
-        let before = self.history_size().0;
+        let (count_before, _) = self.history_size();
         let chains = self.mvcc.iter().flat_map(|history| history.chains.iter());
         let keys: Vec<Key> = chains.map(|it| it.key.clone()).collect();
         for key in &keys {
             self.gc_key(key);
         }
-        let after = self.history_size().0;
+        let (count_after, _) = self.history_size();
         self.mvcc.take_if(|history| history.bytes == 0);
-        before - after
+        count_before - count_after
     }
 
     /// Returns `None` if `at` is below the GC horizon.
@@ -255,13 +263,13 @@ impl ShardData {
     }
 }
 
-/// Returns `None` for a tombstone.
+/// The version that a read at `at` sees; `None` if the key was absent or deleted then.
 fn visible_version<'i>(
     history: Option<&'i VersionHistory>,
     newest: &'i Item,
     at: MvccTimestamp,
 ) -> Option<&'i Item> {
-    let chain = history.and_then(|chain| chain.chains.get(&newest.key));
+    let chain = history.and_then(|history| history.chains.get(&newest.key));
     let (older, backdated) = chain.map_or((&[][..], &[][..]), |it| (&it.items, &it.backdated));
     let visible_from = |item| {
         find_backdated(backdated, item)
@@ -281,6 +289,7 @@ mod tests {
     fn put(data: &mut ShardData, key: &str, value: &str, at: u64) {
         let operation = Op::put(Key::new(key), Value::Text(value.into()));
         data.apply(&ClientRequest {
+            // A new client ID for each write avoids deduplication.
             client: data.version,
             op: 1,
             operation: operation,
@@ -342,7 +351,8 @@ mod tests {
             let (mut items, next_cursor) =
                 left.next_batch(&cursor, 1).expect("cursor should not be ahead of the data");
             items.reverse();
-            copy.ingest(&items, &[], true);
+            let keep_versions = true;
+            copy.ingest(&items, &[], keep_versions);
             cursor = next_cursor;
         }
         assert_eq!(

@@ -2,6 +2,8 @@
 //!
 //! Both halves inherit the deduplication table, because its entries do not record their keys, and
 //! the version counter, so that each key's versions keep increasing.
+//!
+//! They also inherit the read `window`: the GC horizon and the maximum read timestamp.
 
 use super::ShardData;
 use alloc::rc::Rc;
@@ -32,6 +34,7 @@ impl ShardData {
             for older in other.old_versions(&item.key) {
                 self.retain_version(older.clone());
             }
+            // A backdated version is visible from an earlier timestamp than its number encodes.
             other.backdated_of(&item.key).iter().for_each(|it| self.backdate(it));
         }
     }
@@ -61,7 +64,8 @@ impl ShardData {
     #[must_use]
     pub fn live_bytes(&self) -> u64 {
         let live = self.items().filter(|item| item.value != Value::Tombstone);
-        live.map(Item::bytes).sum::<u64>() + self.history_size().1
+        let (_, old_version_bytes) = self.history_size();
+        live.map(Item::bytes).sum::<u64>() + old_version_bytes
     }
 }
 

@@ -1,4 +1,6 @@
-//! Formats transaction steps.
+//! Formats the steps of two-key ("pair") transactions.
+//!
+//! A *resolution* is a step in which a leader, rather than the client, releases a lock.
 
 use crate::data::{ClientRequest, TxnStatus, TxnStep};
 use crate::store::TxnStepResult;
@@ -34,9 +36,10 @@ pub(super) fn status(result: &TxnStepResult) -> String {
     format!("{} {status}", result.request.operation.key.text())
 }
 
-/// The `when` keyword that a step triggers.
+/// The step's event name in a scenario's `when` statement, if it has one.
 pub(super) fn trigger(result: &TxnStepResult) -> Option<&'static str> {
-    match (result.status, result.lock.as_ref()?.is_primary()) {
+    let is_primary = result.lock.as_ref()?.is_primary();
+    match (result.status, is_primary) {
         _ if result.is_resolution() => Some("lock-resolved"),
         (TxnStatus::Locked(_), false) => Some("pair-locked"),
         (TxnStatus::Committed(..), true) => Some("pair-committed"),
@@ -44,7 +47,8 @@ pub(super) fn trigger(result: &TxnStepResult) -> Option<&'static str> {
     }
 }
 
-/// The lane, event kind and text of an applied step. Resolutions and rollbacks are highlighted.
+/// The timeline lane, event kind and text of an applied step. Resolutions and rollbacks go in the
+/// protocol lane, apart from the routine events of the network lane.
 pub(super) fn applied(group: &str, result: &TxnStepResult) -> (TimelineLane, &'static str, String) {
     let lane = if result.is_resolution() || result.status == TxnStatus::RolledBack {
         TimelineLane::Protocol

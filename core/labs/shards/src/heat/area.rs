@@ -1,4 +1,6 @@
 //! Heat map selections and the operations within them.
+//!
+//! The map's rows are ranges of shards or keys, and its columns are time buckets.
 
 use super::HeatMap;
 use crate::Process;
@@ -16,7 +18,7 @@ use shardlab_runtime::lab::{ExplanationStep, LabView, TraceEvent as AnyTraceEven
 use shardlab_sim::SimEventKind;
 use shardlab_storage::Key;
 
-/// Operations that started longer than this before an area are missed.
+/// How far before an area's start to search for operations that were still running in it.
 const LOOKBACK: Duration = Duration::seconds(30);
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -111,6 +113,8 @@ pub fn operations(
         return (0, Vec::new());
     };
     let now = view.cluster.now();
+    // `pending` holds unanswered invocations by client and operation ID. `overlapping` collects
+    // (elapsed time, trace sequence number, client event, outcome if completed).
     let (mut pending, mut overlapping) = (BTreeMap::new(), Vec::new());
     for event in history
         .trace
@@ -150,7 +154,7 @@ pub fn operations(
     overlapping.extend(pending.values().map(|(start, client_event, queue_time)| {
         (now.since(start.at) + *queue_time, start.seq, *client_event, None)
     }));
-    overlapping.sort_by_key(|(elapsed, seq, ..)| (u64::MAX - elapsed.0, *seq));
+    overlapping.sort_by_key(|(elapsed, seq, ..)| (core::cmp::Reverse(elapsed.0), *seq));
     let steps = overlapping.iter().take(limit).map(|(elapsed, seq, client_event, outcome)| {
         let description = describe_event(client_event).text;
         let text = match outcome {

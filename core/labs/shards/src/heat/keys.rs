@@ -1,5 +1,6 @@
-//! Heat maps under range sharding. Regions change over time, so rows are key ranges and region
-//! boundaries are drawn over them.
+//! Heat maps under range sharding. A *region* is a shard that covers a key range. Regions change
+//! over time, so rows are fixed key ranges and region boundaries are drawn over them. Columns are
+//! time buckets.
 
 use super::{HeatMap, HeatSeries, RowRange};
 use crate::metrics::ShardMetrics;
@@ -32,7 +33,7 @@ fn accessed_keys(heat: &HeatSeries<Rc<str>>) -> Vec<&Rc<str>> {
     keys
 }
 
-/// Each region start key with its lifetime.
+/// Each region start key, with the times at which it appeared and (if so) disappeared.
 fn boundaries(metrics: &ShardMetrics) -> Vec<(Rc<str>, Time, Option<Time>)> {
     let mut live_since: BTreeMap<Rc<str>, Time> = BTreeMap::new();
     let mut boundaries = Vec::new();

@@ -1,7 +1,8 @@
 //! Atomicity checker for two-key transactions. Tracks locks independently of splits and migrations.
 //!
-//! Once a primary commits, its secondary must commit at the same timestamp before any request or
-//! snapshot observes that key. The history and snapshot checkers cover other read anomalies.
+//! As in Percolator, a transaction locks a primary and a secondary key. Once the primary commits,
+//! the secondary must commit at the same timestamp before any request or snapshot observes that
+//! key. The history and snapshot checkers cover other read anomalies.
 
 use crate::app::ApplyResult;
 use crate::data::{MvccTimestamp, TxnLock, TxnStatus};
@@ -17,8 +18,10 @@ type PrimaryCommit = (MvccTimestamp, u32);
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct AtomicityChecker {
+    /// Each lock held on a secondary key, with its primary's commit once that has happened.
     secondaries: Vec<(Rc<TxnLock>, Option<PrimaryCommit>)>,
-    /// First violation and its trace events.
+    /// The first violation's message, and the trace sequence numbers of the commit and of the event
+    /// that exposed it.
     pub(super) violation: Option<(Rc<str>, [u32; 2])>,
 }
 
@@ -42,6 +45,7 @@ impl AtomicityChecker {
         }
     }
 
+    /// The number of secondaries that are still locked although their primary has committed.
     pub(super) fn pending_count(&self) -> usize {
         self.secondaries.iter().filter(|(_, commit)| commit.is_some()).count()
     }
@@ -73,15 +77,19 @@ impl AtomicityChecker {
             (TxnStatus::Locked(_), Some(lock), _) if !lock.is_primary() => {
                 return self.secondaries.push((lock.clone(), None));
             }
+            // The primary may commit only once.
             (TxnStatus::Committed(commit_ts, _), Some(lock), Some(index)) if lock.is_primary() => {
                 self.secondaries[index].1.replace((commit_ts, seq)).is_none()
             }
+            // The secondary must commit after the primary, with the same timestamp.
             (TxnStatus::Committed(commit_ts, _), Some(_), Some(index)) => self
                 .secondaries
                 .remove(index)
                 .1
                 .is_some_and(|(primary_ts, _)| primary_ts == commit_ts),
+            // A key committed while no secondary was locked.
             (TxnStatus::Committed(..), Some(_), None) => false,
+            // The secondary was rolled back, or its record was dropped, without being written.
             (TxnStatus::RolledBack | TxnStatus::Forgotten, _, Some(index))
                 if self.secondaries[index].0.key == *key =>
             {

@@ -1,5 +1,8 @@
-//! Snapshot read checker. Retains every committed write and is independent of regions and GC. A
-//! read must match the writes up to its timestamp, and no later write may commit at or below it.
+//! Snapshot read checker. A read must match the writes up to its timestamp, and no later write may
+//! commit at or below it.
+//!
+//! The checker retains every committed write, so range splits and garbage collection do not affect
+//! it. Trace events are identified by their sequence number, `seq`.
 
 use crate::data::MvccTimestamp;
 use crate::store::SnapshotRead;
@@ -25,8 +28,9 @@ impl Keyed for KeyHistory {
 }
 
 impl KeyHistory {
-    fn visible_at(&self, visible_at: MvccTimestamp) -> Option<&Item> {
-        let last = self.items.iter().rev().find(|it| it.0 <= visible_at).map(|it| &it.1);
+    fn visible_at(&self, read_ts: MvccTimestamp) -> Option<&Item> {
+        let mut newest_first = self.items.iter().rev();
+        let last = newest_first.find(|(commit_ts, _)| *commit_ts <= read_ts).map(|(_, item)| item);
         last.filter(|it| it.value != Value::Tombstone)
     }
 }
@@ -66,13 +70,13 @@ impl SnapshotChecker {
         }
     }
 
-    pub(super) fn check_read(&mut self, check_read: &Rc<SnapshotRead>, seq: u32) {
-        let key = &check_read.operation.key;
+    pub(super) fn check_read(&mut self, read: &Rc<SnapshotRead>, seq: u32) {
+        let key = &read.operation.key;
         let mismatch = |writes: &KeyHistory, found: Option<&Item>| {
             let (key, at, expected) = (
                 writes.key.text(),
-                check_read.read_ts.to_duration(),
-                writes.visible_at(check_read.read_ts),
+                read.read_ts.to_duration(),
+                writes.visible_at(read.read_ts),
             );
             (expected != found).then(|| {
                 format!(
@@ -82,12 +86,13 @@ impl SnapshotChecker {
                 )
             })
         };
-        let violation = match &check_read.outcome {
+        let violation = match &read.outcome {
             Outcome::Found(item) => self.writes.get(key).and_then(|it| mismatch(it, Some(item))),
             Outcome::Absent => self.writes.get(key).and_then(|it| mismatch(it, None)),
             Outcome::Rows(rows) => {
+                // `by_text` iterates in key order, starting at the scan's first key.
                 let mut scanned =
-                    self.writes.by_text(key.text()).take_while(|it| check_read.covers(&it.key));
+                    self.writes.by_text(key.text()).take_while(|it| read.covers(&it.key));
                 scanned.find_map(|it| mismatch(it, rows.get(&it.key)))
             }
             _ => return,
@@ -98,7 +103,7 @@ impl SnapshotChecker {
         let max_read_ts = self
             .reads
             .last()
-            .map_or(check_read.read_ts, |(.., max_read_ts)| check_read.read_ts.max(*max_read_ts));
-        self.reads.push((check_read.clone(), seq, max_read_ts));
+            .map_or(read.read_ts, |(.., max_read_ts)| read.read_ts.max(*max_read_ts));
+        self.reads.push((read.clone(), seq, max_read_ts));
     }
 }

@@ -1,5 +1,8 @@
 //! Attributes operations and CPU time to keys. A message's time is divided evenly among its
 //! entries.
+//!
+//! `heat` is the load over time per shard, and `key_heat` per key. `overhead` is the CPU time that
+//! belongs to no key.
 
 use super::{ShardMetrics, ledger_id};
 use crate::chunk::MigrationChunk;
@@ -61,11 +64,12 @@ impl ShardMetrics {
         match outcome {
             // Divide the bytes among the scanned shards.
             Outcome::Rows(rows) => {
+                let is_write = false;
                 for shard_index in &rows.partitions {
                     self.heat.record_access(
                         at,
                         ShardId(*shard_index as u16),
-                        false,
+                        is_write,
                         bytes / rows.partitions.len() as u64,
                     );
                 }
@@ -75,6 +79,7 @@ impl ShardMetrics {
         self.record_key_access(shard, outcome, at);
         if let Some(item) = written {
             self.on_written(&item.key, at);
+            // The ledger tracks who holds each key; a group appears there as one synthetic node.
             common.ledger.record_replica(ledger_id(group), item, at);
         }
     }

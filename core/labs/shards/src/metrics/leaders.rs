@@ -1,4 +1,4 @@
-//! Tracks group leadership from role changes and faults.
+//! Tracks the leader of each Raft group, and the outages during which a group has none.
 
 use super::ShardMetrics;
 use crate::{Config, Process};
@@ -31,11 +31,13 @@ impl ShardMetrics {
         }
     }
 
+    /// Marks the keys of the shards that the group serves as unavailable.
     fn begin_outage(&mut self, group: GroupId, at: Time) {
         let Some(status) = self.groups.get(&group).filter(|it| it.serving.keys().next().is_some())
         else {
             return;
         };
+        // Configuration epochs start at 1.
         let config = self.configurations.get((status.epoch as usize).wrapping_sub(1));
         let serves_key = |key: &Key| {
             config.is_some_and(|(_, config)| status.serving.contains_key(&config.shard(key)))

@@ -1,4 +1,7 @@
-//! Lock and transaction counters.
+//! Counters for two-key transactions ("pairs") and their locks.
+//!
+//! A pair commits when the lock on its primary key does. A lock is *resolved* when a leader, rather
+//! than the client, rolls it forward or back.
 
 use crate::app::ApplyResult;
 use crate::configuration::ConfigChange;
@@ -27,7 +30,8 @@ pub struct LockMetrics {
 impl LockMetrics {
     #[must_use]
     pub fn committed(&self) -> u64 {
-        self.counts[0]
+        let [committed_pairs, ..] = self.counts;
+        committed_pairs
     }
 
     pub(super) fn record(&mut self, result: &ApplyResult) {
@@ -47,6 +51,7 @@ impl LockMetrics {
                 }
             }
             ApplyResult::Locked(_) => *conflicts += 1,
+            // A group adopted a new shard configuration. A split hands locks to the new shard.
             ApplyResult::Adopted(transition) => {
                 if let ConfigChange::Split { right: new, .. } = transition.configuration.reason
                     && transition.started.contains(&new)
@@ -56,6 +61,7 @@ impl LockMetrics {
                     *split += self.outstanding.iter().filter(in_right_half).count() as u64;
                 }
             }
+            // A migrated shard arrived at its target group, along with its locks.
             ApplyResult::Installed(installed) => *moved += installed.data.locks().len() as u64,
             _ => {}
         }

@@ -1,4 +1,7 @@
 //! Region and load balance metrics.
+//!
+//! A *region* is a shard under range sharding. Each Raft group adopts the cluster's configurations
+//! at its own pace; epoch `n` is `configurations[n - 1]`. *Heat* is access counts over time.
 
 use super::{GroupStatus, MigrationRecord, ShardMetrics};
 use crate::configuration::{ConfigChange, ShardId};
@@ -108,7 +111,8 @@ impl ShardMetrics {
             owned.map(|(_, load)| load).sum::<u64>()
         };
         let loads: Vec<u64> = config.groups.iter().map(|group| load(group.id)).collect();
-        imbalance(&loads).0
+        let (peak_to_mean, _) = imbalance(&loads);
+        peak_to_mean
     }
 }
 
@@ -144,7 +148,7 @@ mod tests {
             let (owners, groups) = (Rc::from(owners), Rc::default());
             let regions = Some(Rc::new(table.clone()));
             let next = Configuration {
-                epoch: epoch,
+                epoch,
                 reason,
                 owners,
                 groups,
@@ -173,6 +177,7 @@ mod tests {
         metrics.outages.register_keys(["a", "x"].into_iter().map(Key::new));
         metrics.leaders.insert(GroupId(1), (Term(1), NodeId(5)));
         metrics.on_fault(NodeId(5), Fault::Crashed, Time(0));
+        // One of the two keys, in millionths.
         assert_eq!(metrics.outages.affected_share(Time(2_000_000)), 500_000);
     }
 

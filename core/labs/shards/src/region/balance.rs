@@ -4,7 +4,8 @@
 //! cannot bounce forever. Transferring ownership to an existing replica is preferred to moving
 //! data.
 //!
-//! `R` identifies a region and `S` a store, which is a group or a node depending on the caller.
+//! `R` identifies a region (a key range) and `S` a store, which is a Raft group or a node depending
+//! on the caller. A region's *owner* is the store that serves it; *followers* hold other replicas.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -104,7 +105,7 @@ pub fn balance_where<R: Copy + Ord, S: Copy + Ord>(
 
 /// One round of MongoDB's size balancer. Pairs the fullest store with the emptiest, and so on
 /// inwards, while they differ by more than `gap` bytes, so each store has at most one migration.
-/// Returns each step with both stores' sizes.
+/// Here a region's `load` is its size. Returns each step with the source's and target's sizes.
 pub fn size_round<R: Copy + Ord, S: Copy + Ord>(
     regions: &[RegionLoad<R, S>],
     stores: &[S],
@@ -130,8 +131,8 @@ pub fn size_round<R: Copy + Ord, S: Copy + Ord>(
     steps
 }
 
-/// Moves a region off the busiest store. If `balance_owners` is false only followers move, which preserves
-/// the owner balance.
+/// Moves a region off the busiest store. If `balance_owners` is false, only followers move, which
+/// preserves the owner balance.
 fn shed_load<R: Copy + Ord, S: Copy + Ord>(
     regions: &[RegionLoad<R, S>],
     loads: &Loads<S>,
@@ -158,6 +159,7 @@ fn shed_load<R: Copy + Ord, S: Copy + Ord>(
                 continue;
             }
             // Rank by no data movement, then by gain, then by ID for determinism.
+            // The gain is half of the reduction in the sum of squared loads.
             let gain = u128::from(load) * u128::from(max - target_load - load);
             let rank = (!on_target, u128::MAX - gain, region.id, *to);
             if best.is_none_or(|best_rank| rank < best_rank) {

@@ -1,4 +1,4 @@
-//! Per-region request rate, with key sampling while the region is hot.
+//! The request rate of a region (a key range). A hot region samples keys to find a split point.
 
 use super::split::{SplitDecision, SplitFinder};
 use alloc::rc::Rc;
@@ -15,6 +15,7 @@ pub struct LoadTracker {
     count: u64,
     /// Counts of previous seconds, newest first.
     history: [Option<u64>; HISTORY_SECONDS],
+    /// The time when sampling began and the sampled keys; `None` unless the region is hot.
     sample: Option<(Time, SplitFinder<Rc<str>>)>,
 }
 

@@ -1,4 +1,4 @@
-//! Merge policy.
+//! Decides whether two adjacent regions (key ranges) may merge.
 //!
 //! Both neighbours must be small, cold and past their cooldown, and their sum well below the split
 //! thresholds. This hysteresis prevents split-merge cycles under fluctuating load.
@@ -10,7 +10,7 @@ pub struct RegionStats {
     pub bytes: u64,
     /// Recent peak operations per second.
     pub load: u64,
-    /// Time since the last split or move, excluding colocation for a merge.
+    /// Time since the last split or move. A move made to prepare a merge does not count.
     pub since_change: Duration,
 }
 

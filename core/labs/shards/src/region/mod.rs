@@ -1,5 +1,6 @@
-//! Range sharding: regions are split when large or hot (`split`), merged when small and cold
-//! (`merge`), and balanced across groups (`balance`).
+//! Range sharding. A *region* is a contiguous key range, as in TiKV. Regions are split when large
+//! or hot (`split`), merged when small and cold (`merge`), and balanced across replica groups
+//! (`balance`).
 //!
 //! The policies are pure functions that also explain why they take no action. Leaders measure load
 //! (`load_tracker`) and the controller combines their reports (`plan`).

@@ -1,6 +1,9 @@
 //! One Raft group per region, with a placement driver for leaders and replicas, as in TiKV and
 //! CockroachDB.
 //!
+//! A region is a shard that covers a key range. A group's `capacity` is its weight in percent, and
+//! is 0 until the group has started. Colocation counts the peers in a replica's failure domains.
+//!
 //! After a split a new group joins and receives one half; after a merge the empty group leaves. An
 //! overloaded node sheds leadership first, then replicas.
 //!
@@ -42,6 +45,7 @@ impl Hash for MoveCause {
 pub enum PlacementAction {
     Command(ControllerCommand),
     TransferLeader(BalanceStep<GroupId, NodeId>, MoveCause),
+    /// Take no action, for the given reason.
     Hold(HoldReason),
 }
 
@@ -100,7 +104,7 @@ pub fn next_action(
         return Some(blocked_drain);
     }
     balance_nodes(config, health, &|group| {
-        shards_of(group).filter_map(|it| it.report.load).map(|it| it.0).sum()
+        shards_of(group).filter_map(|it| it.report.load).map(|(mean, _peak)| mean).sum()
     })
 }
 
@@ -224,6 +228,7 @@ fn balance_nodes(
         let region = |group: &ReplicaGroup| {
             let (id, owner) = (group.id, (health.leader)(group.id)?);
             let followers = group.machines.iter().copied().filter(|it| *it != owner).collect();
+            // `load` falls on the leader only, and `replica_load` on every replica.
             let (load, replica_load) = if balance_leaders { (load(id), 0) } else { (0, load(id)) };
             Some(RegionLoad { id, load, replica_load: replica_load, owner, followers: followers })
         };
@@ -233,7 +238,7 @@ fn balance_nodes(
             .map(|it| it.load + it.replica_load * (it.followers.len() as u64 + 1))
             .sum();
         let mean = total_load / machines.len().max(1) as u64;
-        // Ignore imbalance within sampling noise.
+        // Ignore gains below 25% of the mean, or within two standard deviations of Poisson noise.
         let min_gain = (mean / 4).max(2 * mean.isqrt());
         match balance_where(
             &regions,

@@ -1,5 +1,7 @@
 //! Turns load reports into one kind of change at a time: splits, else merges, else balancing. Also
 //! records why no action is taken.
+//!
+//! A *region* is a shard that covers a key range, and a *group* is the Raft group that owns it.
 
 use super::balance::{self, BalanceRules, LoadStats, NoMove, balance};
 use super::merge::{MergeBlocker, RegionLimits, RegionStats, check_merge};
@@ -19,6 +21,7 @@ use shardlab_raft::host::GroupId;
 pub enum BalanceMode {
     #[default]
     Off = 0,
+    /// By number of shards.
     Count = 1,
     Load = 2,
     /// By bytes, as in MongoDB.
@@ -68,6 +71,7 @@ pub struct ShardReport {
     /// Recent mean and peak operations per second; `None` until measured.
     pub load: Option<(u64, u64)>,
     pub load_split: SplitDecision<Rc<str>>,
+    /// Set if the region is large enough to be split.
     pub size_split_key: Option<Rc<str>>,
 }
 
@@ -103,7 +107,7 @@ pub enum HoldReason {
     MergeBlocked(MergeBlocker),
     Balanced,
     NoImprovement,
-    /// Nodes are balanced, or else no move would help.
+    /// No replica or leader moves: the nodes are balanced or, if not, no move would help.
     NodeBalance {
         is_balanced: bool,
     },
@@ -198,6 +202,7 @@ fn plan_merge(
         }
         let (left, right) = (left_summary.report.shard, right_summary.report.shard);
         match check_merge(&left_summary.stats, &right_summary.stats, limits) {
+            // Being too large to merge is the normal state, so it is not reported.
             Err(MergeBlocker::Large) => {}
             Err(reason) if plan.hold_reasons.contains(&HoldReason::MergeBlocked(reason)) => {}
             Err(reason) => plan.hold_reasons.push(HoldReason::MergeBlocked(reason)),
@@ -244,6 +249,7 @@ fn plan_balance(
             balance::RegionLoad { id, load, replica_load: 0, owner, followers: Vec::new() }
         })
         .collect();
+    // A group's capacity is zero until it is ready for shards.
     let ready = config.groups.iter().filter(|group| group.capacity > 0);
     let groups: Vec<GroupId> = ready.map(|group| group.id).collect();
     if policy.balance == BalanceMode::Size {
@@ -255,7 +261,8 @@ fn plan_balance(
         }));
     }
     let total_load: u64 = regions.iter().map(|it| it.load).sum();
-    // Ignore sampling noise. Longer observation sees larger outliers.
+    // A move must gain a tenth of the mean load. A stable cluster has had time to show larger random
+    // outliers, so there it must also gain three standard deviations of a Poisson count.
     let mean = total_load / groups.len().max(1) as u64;
     let is_stable = shards.iter().all(|it| it.stats.since_change > STABLE_AFTER);
     let noise = if is_stable { 3 * mean.isqrt() } else { 0 };

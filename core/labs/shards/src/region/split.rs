@@ -11,7 +11,9 @@ use shardlab_base::Rng;
 const SAMPLE_SIZE: usize = 20;
 const MIN_OBSERVATIONS: u64 = 100;
 const MAX_IMBALANCE_PERCENT: u64 = 25;
+/// A key is hot if it makes up at least this share of the sample.
 const HOT_KEY_PERCENT: u64 = 25;
+/// Access is sequential if more than this share of requests falls on one side of the candidates.
 const SEQUENTIAL_PERCENT: u64 = 80;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -133,12 +135,13 @@ pub fn split_key_by_size<K: Clone>(sizes: &[(K, u64)], limit: u64) -> Option<K> 
         return None;
     }
     let mut prefix_bytes = 0;
-    let mut past_half = sizes.iter().skip(1).zip(sizes).filter(|(_, (_, bytes))| {
-        prefix_bytes += bytes;
+    let mut past_half = sizes.iter().skip(1).zip(sizes).filter(|(_, (_, previous_key_bytes))| {
+        prefix_bytes += previous_key_bytes;
         prefix_bytes * 2 >= total_bytes
     });
     past_half.next().map(|((key, _), _)| key.clone()).or_else(|| {
-        let last = sizes.get(1..)?.last()?;
-        Some(last.0.clone())
+        // The last key alone holds more than half of the bytes.
+        let (last_key, _) = sizes.get(1..)?.last()?;
+        Some(last_key.clone())
     })
 }

@@ -1,4 +1,4 @@
-//! Maps keys to regions.
+//! Maps keys to regions. As in TiKV, a region is a shard that holds a contiguous key range.
 
 use crate::configuration::ShardId;
 use alloc::rc::Rc;
@@ -80,6 +80,7 @@ impl RegionTable {
         Some((Self(entries), left, absorbed))
     }
 
+    /// Simulated size: each start key plus four bytes of overhead.
     #[must_use]
     pub fn bytes(&self) -> u64 {
         self.0.iter().map(|(start_key, _)| 4 + start_key.len() as u64).sum()

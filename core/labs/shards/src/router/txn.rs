@@ -1,11 +1,13 @@
 //! Client-side coordinator for two-key transactions.
 //!
+//! As in Percolator, a prewrite locks each key, and committing the primary key decides the outcome.
 //! The smaller key is the primary and is locked first, which prevents deadlock. The secondary's
 //! commit is sent once and not awaited; if it is lost, a leader resolves the lock.
 //!
 //! A transaction is *unresolved* from sending the primary's commit until the client learns that the
 //! secondary is unlocked, which it checks when starting later transactions. Each prewrite lists the
-//! unresolved transactions so that the shard can drop the client's other records.
+//! unresolved transactions so that the shard can drop its records of the outcomes of the client's
+//! other transactions. A transaction is identified by `ClientRequest::op`, a sequence number.
 
 use super::ShardRouter;
 use crate::data::{ClientRequest, MvccTimestamp, TxnStatus, TxnStep};
@@ -17,6 +19,7 @@ use shardlab_base::{NodeId, Time};
 use shardlab_runtime::client::{InFlightOp, Op, OpKind, Outcome, ResponseAction};
 use shardlab_storage::{Item, Value};
 
+/// The operations or outcomes of a request: one for a single key, two for a transaction.
 #[derive(Clone, Debug)]
 pub enum OneOrTwo<T> {
     One([T; 1]),
@@ -57,6 +60,7 @@ fn primary_first([one, other]: &[Op; 2]) -> [&Op; 2] {
 }
 
 impl ShardRouter {
+    /// The first operation to send and, for a transaction, its prewrite step.
     pub(super) fn first_step(
         &mut self,
         ops: &OneOrTwo<Op>,
@@ -94,7 +98,7 @@ impl ShardRouter {
         self.unresolved = unresolved;
     }
 
-    /// Any response may resolve an earlier transaction.
+    /// Resolves a transaction if `result` shows that its secondary is no longer locked.
     pub(super) fn mark_resolved(&mut self, result: &TxnStepResult) {
         let ClientRequest { client, op, operation: client_op, .. } = &*result.request;
         let is_secondary = |txn: &UnresolvedTxn| {
@@ -107,6 +111,8 @@ impl ShardRouter {
         }
     }
 
+    /// Advances the transaction: prewrite the primary, prewrite the secondary, commit the primary.
+    /// Returns `None` to ignore a response, such as one to an earlier step.
     pub(super) fn on_txn_response(
         &mut self,
         from: NodeId,
@@ -134,7 +140,7 @@ impl ShardRouter {
                 ..(*current_request).clone()
             })
         };
-        // The value is in the lock.
+        // A commit carries no value, because the prewrite stored it in the lock.
         let commit = |op: &Op, timestamp: MvccTimestamp| {
             step_request(Op { value: None, ..op.clone() }, TxnStep::Commit(timestamp))
         };
@@ -143,6 +149,7 @@ impl ShardRouter {
                 pending.primary_lock_ts = timestamp;
                 step_request(secondary.clone(), self.prewrite(primary))
             }
+            // The secondary is locked too.
             TxnStatus::Locked(timestamp) => {
                 let check =
                     step_request(Op { value: None, ..secondary.clone() }, TxnStep::CheckStatus);
@@ -168,6 +175,7 @@ impl ShardRouter {
                 let value = primary.new_value(None).unwrap_or(Value::Tombstone);
                 let item = Item { key: primary.key.clone(), version, value };
                 let mut outcomes = [Outcome::Written(Rc::new(item)), Outcome::Committed];
+                // Restore the order in which the operations were submitted.
                 outcomes.swap(0, usize::from(ops[0].key != primary.key));
                 return Some(ResponseAction::Complete(OneOrTwo::Two(Box::new(outcomes))));
             }

@@ -4,6 +4,8 @@
 //! then commits `AbortOutgoing`. The target's log orders the abort against the handoff: if the
 //! handoff wins, the shard returns by an ordinary migration. A source that is still serving never
 //! stops.
+//!
+//! A migration is identified by its shard and the configuration epoch that started it.
 
 use super::{RETRY_INTERVAL, Server};
 use crate::app::ShardCommand;
@@ -59,6 +61,7 @@ impl Server {
 
     pub(super) fn send_aborted(&mut self, migration: (ShardId, u32), ctx: &mut ProcessContext<'_>) {
         let (shard, epoch) = migration;
+        // The source is the owner in the previous epoch. `configurations` starts at epoch 1.
         let previous_config =
             (epoch as usize).checked_sub(2).and_then(|index| self.configurations.get(index));
         let Some(group) = previous_config.and_then(|it| it.owner(shard)) else { return };
@@ -90,7 +93,8 @@ impl Server {
     ) {
         if self.transfers.remove(&migration).is_some() {
             self.streams.remove(&migration);
-            self.end_pause(group, migration.1, ctx);
+            let (_, epoch) = migration;
+            self.end_pause(group, epoch, ctx);
         }
     }
 

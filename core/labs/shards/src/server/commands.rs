@@ -3,9 +3,10 @@
 //! Every controller retains the commands it receives and followers relay them, since the leader may
 //! have been down.
 //!
-//! A wiped node has forgotten its votes and even its groups. It registers a new disk ID as a
-//! configuration. Groups created after that epoch are new to it; in older ones it may vote only
-//! after readmission (`raft::readmit`).
+//! A wiped node has forgotten its votes and even its groups. It picks a new disk ID, which the
+//! controller records in a new configuration (numbered by *epoch*). The node cannot have voted in
+//! groups created after that epoch; in older ones it may vote only after readmission
+//! (`raft::readmit`). `disk_id` is `None` on a node that was never wiped.
 
 use super::{RETRY_INTERVAL, Server, Task};
 use crate::app::ShardCommand;
@@ -79,9 +80,12 @@ impl Server {
             return;
         }
         self.disk_announced_at = Some(ctx.now);
-        self.submit(0, &Rc::new(ControllerCommand::NewDisk { node: ctx.id, disk_id }), ctx);
+        // The random disk ID already makes the command unique.
+        let nonce = 0;
+        self.submit(nonce, &Rc::new(ControllerCommand::NewDisk { node: ctx.id, disk_id }), ctx);
     }
 
+    /// The epoch of the configuration that registered this disk, if there is one yet.
     fn disk_epoch(&self, self_id: NodeId, disk_id: u64) -> Option<u32> {
         let change = ConfigChange::NewDisk { node: self_id, disk_id };
         // Controllers do not poll; they read their own state.
@@ -92,6 +96,7 @@ impl Server {
         configs.find(|it| it.reason == change).map(|it| it.epoch)
     }
 
+    /// Creates the replicas that configurations not yet processed place on this node.
     pub(super) fn create_replicas(&mut self, self_id: NodeId) {
         // Groups older than this epoch may have had a replica on the lost disk.
         let wipe_epoch = match self.disk_id {
@@ -112,13 +117,14 @@ impl Server {
                     }
                 }
                 // The new replica is not a member until the leader adds it.
-                ConfigChange::MoveReplica(id, [_, to], _) if to == self_id => (id, Vec::new()),
+                ConfigChange::MoveReplica(id, [_from, to], _) if to == self_id => (id, Vec::new()),
                 _ => continue,
             };
             // History is replayed after a restart; do not recreate removed replicas.
             if self.host.has_destroyed(id) && self.is_obsolete(id, self_id) {
                 continue;
             }
+            // `Bootstrap` declares the group new, so that a wiped node needs no readmission.
             self.tasks.push_back(Task::Host(match config.epoch > wipe_epoch {
                 true => Request::Bootstrap(id, machines),
                 false => Request::Create(id, machines),

@@ -1,10 +1,14 @@
 //! Dual writes and the pre-cutover write pause.
 //!
+//! Both belong to shard migration strategies and run on the leader of the source group. A migration
+//! is identified by a `(ShardId, u32)`: the shard and the configuration epoch that reassigns it.
+//!
 //! With `dual-write`, a write is acknowledged only after the target commits it too, so writes stall
 //! while the target is down. Once the source stops serving, unacknowledged writes travel with the
 //! final chunk and their clients are answered.
 //!
-//! With `atomic-slot`, writes pause while the stream drains; reads continue.
+//! With `atomic-slot`, writes are streamed to the target asynchronously. Before the cutover they
+//! pause while that stream drains; reads continue.
 
 use super::{RETRY_INTERVAL, Server, Task};
 use crate::app::ApplyResult;
@@ -51,6 +55,7 @@ impl PendingDualWrite {
 
 impl Server {
     /// Streams or dual-writes a write to a migrating shard. Returns true if the response must wait.
+    /// `client` is the waiting client and the sequence number of its request.
     pub(super) fn mirror_write(
         &mut self,
         group: GroupId,
@@ -80,7 +85,8 @@ impl Server {
             && self.send_dual_write((group, *shard, epoch), client, (item, &data), ctx)
     }
 
-    /// A retried request waits for the same acknowledgement.
+    /// Sends `item` to the target group and returns true if the response must wait for its
+    /// acknowledgement. A retried request waits for the same acknowledgement.
     fn send_dual_write(
         &mut self,
         (from, shard, epoch): (GroupId, ShardId, u32),
@@ -88,6 +94,7 @@ impl Server {
         (item, data): (&Rc<Item>, &ShardData),
         ctx: &mut ProcessContext<'_>,
     ) -> bool {
+        // Epochs start at 1, so this is the configuration of `epoch` itself.
         let next = self.configurations.get(epoch as usize - 1);
         let Some(to) = next.and_then(|next| next.owner(shard)) else { return false };
         let (start, end, items) =
@@ -127,6 +134,7 @@ impl Server {
 
     pub(super) fn first_unacked_version(&self, migration: (ShardId, u32)) -> Option<u64> {
         if self.config.bugs.contains(Bug::EarlyDualWriteAck) {
+            // This planted bug tracks no acknowledgements, so all versions count as dual-written.
             return Some(0);
         }
         let unacked = self

@@ -1,5 +1,6 @@
-//! Request forwarding during migration (`forward`). The target holds requests until the shard
-//! arrives and the source forwards late ones. Responses go directly to the client.
+//! Request forwarding during migration, enabled by the scenario option `forward`. The target holds
+//! requests until the shard arrives and the source forwards late ones. Responses go directly to the
+//! client.
 //!
 //! A forwarded request is as safe as a delayed or duplicated one. It carries the sender's epoch and
 //! a lagging group holds it, which prevents loops.
@@ -54,6 +55,7 @@ impl Server {
         let (id, handoff_epoch) = match store.shard(shard).map(|it| it.phase) {
             Some(ShardPhase::Awaited(from)) => (from, config.epoch),
             _ => {
+                // Each pair is two consecutive configurations. Only recent ones are searched.
                 let handoff = adopted.windows(2).rev().take(CONFIG_BATCH_SIZE).find(was_owner);
                 let holder_config = handoff.map_or(config, |pair| &pair[1]);
                 (owner(holder_config).filter(|owner| *owner != group)?, holder_config.epoch + 1)
@@ -95,6 +97,7 @@ impl Server {
             via: via,
             hops_left: None,
         };
+        // Hold the request if this group owns the shard, or has not reached the sender's epoch.
         let Some(owner) = to else {
             self.block_on_shard(
                 client,
@@ -170,6 +173,7 @@ impl Server {
             return self.schedule_tasks(ctx);
         }
         match hops_left {
+            // Only a copy that searches for a previous owner has a hop budget.
             Some(hops_left) => {
                 self.search_previous_owner(
                     forwarded,

@@ -2,6 +2,11 @@
 //!
 //! The controller's leader polls the servers several times per second. Its decisions go through the
 //! log, so each applies once even across leader changes.
+//!
+//! The controller is the Raft group that assigns shards to the other groups; each configuration
+//! that it issues has a new epoch. In `group_per_shard` mode, every shard has its own Raft group,
+//! and the planner also places replicas and leaders on nodes. A group is settled if no migration or
+//! membership change is in progress.
 
 use super::Server;
 use super::replica::pending_membership;
@@ -40,16 +45,20 @@ const EXCLUSION_TIME: Duration = Duration::seconds(20);
 /// Volatile state of the controller's leader.
 #[derive(Clone, Debug)]
 pub(super) struct Planner {
+    /// The latest report of each group and its arrival time.
     reports: BTreeMap<GroupId, (Time, Rc<GroupReport>)>,
     leaders: BTreeMap<GroupId, NodeId>,
     last_seen: BTreeMap<NodeId, Time>,
     first_polled: BTreeMap<NodeId, Time>,
+    /// The group and target node of a leadership transfer whose outcome is not yet checked.
     pending_transfer: Option<(GroupId, NodeId)>,
+    /// The node that last failed to take over leadership, and when that was noticed.
     excluded: Option<(NodeId, Time)>,
     polled_at: Time,
     epoch: u32,
     changed_at: BTreeMap<ShardId, Time>,
     last_change: Time,
+    /// The most recently traced reasons for taking no action.
     hold_reasons: Rc<[HoldReason]>,
     /// Epoch and time of the latest command.
     last_command: (u32, Time),
@@ -97,7 +106,7 @@ impl Planner {
         let configs = controller.configs_after(from);
         for pair in configs.windows(2) {
             let moves = pair[0].moves(&pair[1]);
-            let mut changed_shards: Vec<ShardId> = moves.iter().map(|it| it.0).collect();
+            let mut changed_shards: Vec<ShardId> = moves.iter().map(|(shard, ..)| *shard).collect();
             match pair[1].reason {
                 ConfigChange::Split { left, right, .. } => changed_shards.extend([left, right]),
                 // Colocation must not delay the merge that it prepares.
@@ -157,7 +166,7 @@ impl Planner {
             excluded: self
                 .excluded
                 .filter(|(_, at)| now.since(*at) < EXCLUSION_TIME)
-                .map(|it| it.0),
+                .map(|(node, _)| node),
         };
         match next_action(controller, summaries, &health) {
             Some(PlacementAction::Command(ControllerCommand::MoveReplica(
@@ -173,6 +182,7 @@ impl Planner {
                             .pending_transfer
                             .is_none_or(|(group, to)| leader(group) == Some(to)) =>
             {
+                // The balancer's unit, `step.region`, is a Raft group here.
                 (self.last_change, self.pending_transfer) = (now, Some((step.region, step.to)));
                 ctx.trace(ShardEvent::LeaderTransfer(Box::new((step, cause))));
                 ctx.send(step.from, Message::TransferLeader(step.region, step.to));
@@ -324,7 +334,7 @@ impl Server {
             self.planner.hold_reasons = plan.hold_reasons.into();
             ctx.trace(ShardEvent::PlannerIdle(self.planner.hold_reasons.clone()));
         }
-        // Issue one command, or one round of size moves, and then observe the effect.
+        // Issue one command, or all moves that balance data size, and then observe the effect.
         let Some(first) = plan.commands.first() else { return };
         let count = if matches!(first, ControllerCommand::BalanceSize { .. }) {
             plan.commands.len()

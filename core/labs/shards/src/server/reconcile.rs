@@ -1,4 +1,7 @@
 //! Leader reconciliation: bootstraps a group and advances it through configurations.
+//!
+//! The controller, itself the Raft group `CONTROLLER`, publishes configurations that assign shards
+//! to groups. Their epochs count from 1, so `configurations[epoch]` is the one after `epoch`.
 
 use super::{CONFIG_BATCH_SIZE, Proposal, RETRY_INTERVAL, Server, Task};
 use crate::app::ShardCommand;
@@ -37,7 +40,7 @@ impl Server {
         now.since(proposed.at) < RETRY_INTERVAL || proposed.entry_id.is_some_and(is_unapplied)
     }
 
-    /// Does nothing unless this node leads the group.
+    /// Proposes the commands that the group needs next. Does nothing unless this node leads it.
     pub(super) fn reconcile(&mut self, group: GroupId, ctx: &mut ProcessContext<'_>) {
         let Some(replica) = self.local_leader(group) else { return };
         if group != CONTROLLER && self.is_quiescent(group, &replica.state().store) {
@@ -66,6 +69,8 @@ impl Server {
             && !self.is_joining(group, store)
     }
 
+    /// Whether a new group has adopted the latest configuration but still has capacity 0, which
+    /// lasts until the controller learns that it is ready.
     fn is_joining(&self, group: GroupId, store: &GroupStore) -> bool {
         let last = self.configurations.last().filter(|last| last.epoch == store.epoch());
         last.and_then(|last| last.group(group)).is_some_and(|it| it.capacity == 0)
@@ -82,6 +87,7 @@ impl Server {
             let bootstrap = self.bootstrap(group);
             return self.propose(group, ShardCommand::Bootstrap(bootstrap), ctx.now);
         }
+        // The next configuration must wait until all incoming shards have arrived.
         if store.is_settled()
             && let Some(next) = self.next_config(store.epoch())
             && self.prepare_cutover(group, store, &next, ctx)
@@ -109,6 +115,7 @@ impl Server {
         let initial = self.config.bootstraps.iter().find(|it| it.group == group);
         initial.cloned().unwrap_or_else(|| {
             let (initial_config, bugs) = (self.config.initial_config.clone(), self.config.bugs);
+            // The group has no preloaded keys to attribute to a node, so use the pseudo-node.
             let preload_node = NodeId::WORLD;
             let features = self.config.features;
             Rc::new(GroupBootstrap {
@@ -130,7 +137,7 @@ impl Server {
         next.filter(|next| next.epoch > epoch).cloned()
     }
 
-    /// Switches to another controller if the last one did not reply.
+    /// Polls for new configurations, switching to another controller if the last did not reply.
     pub(super) fn request_configurations(&mut self, ctx: &mut ProcessContext<'_>) {
         let controllers = &self.config.controllers;
         if controllers.contains(&ctx.id) || controllers.is_empty() {
@@ -222,7 +229,7 @@ impl Server {
         }
     }
 
-    /// Uses the latest configuration that contains the group.
+    /// The nodes of the group's replicas, by the latest configuration that contains the group.
     pub(super) fn machines(&self, group: GroupId) -> Rc<[NodeId]> {
         let replica_group = self.configurations.iter().rev().find_map(|it| it.group(group));
         replica_group.map_or_else(Rc::default, |it| it.machines.clone())

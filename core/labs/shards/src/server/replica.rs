@@ -31,6 +31,7 @@ pub(super) fn pending_membership(
 }
 
 impl Server {
+    /// Whether each shard has its own Raft group. Replicas move only in this mode.
     pub(super) fn group_per_shard(&self) -> bool {
         self.config.features.group_per_shard
     }

@@ -1,4 +1,4 @@
-//! Resolution of abandoned locks.
+//! Resolution of the locks of abandoned Percolator-style transactions.
 //!
 //! When a secondary lock blocks a request or expires, the leader checks the primary and rolls the
 //! lock forward or back. A primary lock is rolled back only on expiry.
@@ -34,7 +34,7 @@ fn step_request(lock: &TxnLock, key: &Key, step: TxnStep) -> Rc<ClientRequest> {
     Rc::new(ClientRequest {
         client,
         op,
-        operation: operation,
+        operation,
         region: None,
         timestamp: None,
         step: Some(Rc::new(step)),
@@ -52,6 +52,8 @@ impl Server {
         locks
     }
 
+    /// Responds to an applied transaction step or a lock conflict. `waiter` is the client that
+    /// awaits the response, with its operation's sequence number.
     pub(super) fn respond_txn(
         &mut self,
         group: GroupId,
@@ -61,8 +63,8 @@ impl Server {
     ) {
         match (result, waiter) {
             (ApplyResult::TxnStep(step), _) => {
-                // Mirror the write without waiting: the transaction record travels with the
-                // handoff.
+                // If the shard is migrating, forward the write to its new owner. There is no need
+                // to wait, because the migration's final handoff carries the transaction record.
                 if let Some((item, _)) = step.written() {
                     let outcome = Outcome::Written(Rc::new(item));
                     let executed =
@@ -75,7 +77,8 @@ impl Server {
             }
             (ApplyResult::Locked(lock), Some((client, op))) => {
                 ctx.send(client, Message::Locked { op, key: lock.key.clone() });
-                self.resolve(group, lock, true, ctx);
+                let on_conflict = true;
+                self.resolve(group, lock, on_conflict, ctx);
             }
             _ => {}
         }
@@ -85,7 +88,8 @@ impl Server {
         let locks = self.locks();
         self.watched_locks.retain(|it| locks.iter().any(|(_, lock)| *lock == it.lock));
         for (group, lock) in &locks {
-            self.resolve(*group, lock, false, ctx);
+            let on_conflict = false;
+            self.resolve(*group, lock, on_conflict, ctx);
         }
     }
 
@@ -114,6 +118,7 @@ impl Server {
         }
         let is_retry = watched.last_attempt.replace(now).is_some();
         if lock.is_primary() {
+            // The server submits the rollback to its own group, acting as the client.
             let rollback = step_request(lock, &lock.key, TxnStep::RollBack);
             return self.tasks.push_back(Task::Client(ctx.id, group, rollback));
         }
@@ -137,6 +142,8 @@ impl Server {
     pub(super) fn on_txn_status(&mut self, result: &TxnStepResult, self_id: NodeId) {
         let step = match (result.request.step.as_deref(), result.status) {
             (Some(TxnStep::CheckStatus), TxnStatus::Committed(at, _)) => TxnStep::RollForward(at),
+            // A primary's record is forgotten only if the transaction can never commit or has
+            // already written both keys, so a remaining lock is safe to roll back.
             (Some(TxnStep::CheckStatus), TxnStatus::RolledBack | TxnStatus::Forgotten) => {
                 TxnStep::RollBack
             }

@@ -3,6 +3,12 @@
 //! Each shard is sent stop-and-wait, with adaptive chunk sizes and exponential backoff. Bytes in
 //! flight per node are bounded because heartbeats share the links. The source deletes a shard only
 //! after the target has committed all of it.
+//!
+//! A migration is identified by a `key`: its shard and the *epoch* (configuration number) that
+//! moves it. Copying proceeds in *rounds*, each of which sends the versions written since the
+//! previous one; a cursor without a `last_key` is between rounds. A *pre-copy* runs while the
+//! source still serves the shard, and its *tail* is what remains when the source stops. The
+//! *handoff* is the state other than keys that the target needs to start serving.
 
 use super::{RETRY_INTERVAL, Server};
 use crate::app::ShardCommand;
@@ -43,8 +49,10 @@ pub(super) struct Transfer {
     chunk_bytes: u64,
     /// Shortest round trip since the last timeout.
     min_rtt: Duration,
+    /// The value of `retry_backoff` after an acknowledgement.
     base_timeout: Duration,
     timed_out: bool,
+    /// Send time of the latest probe, an empty chunk that asks for the target's cursor.
     probed_at: Option<Time>,
     /// First and latest time that the throttle deferred the next chunk.
     queued: Option<(Time, Time)>,
@@ -116,11 +124,12 @@ impl Transfer {
 impl Server {
     pub(super) fn send_outgoing(&mut self, store: &GroupStore, ctx: &mut ProcessContext<'_>) {
         for outgoing in store.outgoing_shards() {
-            // The abort may come too late, so keep copying.
+            // The target may receive the abort too late to honor it, so keep copying as well.
             if self.migration_control.is_cancelled(outgoing.shard, outgoing.epoch) {
                 self.send_abort((outgoing.shard, outgoing.epoch), outgoing.to, ctx);
             }
-            self.send_next_chunk(outgoing, true, ctx);
+            let source_stopped = true;
+            self.send_next_chunk(outgoing, source_stopped, ctx);
         }
     }
 
@@ -156,7 +165,8 @@ impl Server {
                 continue;
             }
             let transfer = self.transfers.entry(key).or_default();
-            // Avoid a deadlock between groups that exchange shards.
+            // A target that also loses shards counts as ready, or groups that exchange shards would
+            // wait for each other forever.
             let target_ready =
                 transfer.target_ready || moves.iter().any(|(_, from, _)| *from == Some(to));
             let (strategy, cursor) = (self.config.strategy.protocol(), transfer.cursor.clone());
@@ -167,9 +177,10 @@ impl Server {
             may_pause &= strategy.should_pause_writes(&local.data, &cursor, target_ready);
             may_stop = false;
             let (epoch, data) = (next.epoch, local.data.clone());
+            let source_stopped = false;
             self.send_next_chunk(
                 &OutgoingShard { shard, epoch, from: from.unwrap_or(group), to, data },
-                false,
+                source_stopped,
                 ctx,
             );
         }
@@ -265,8 +276,9 @@ impl Server {
         }
     }
 
-    /// Retransmissions yield to transfers that have waited longer. Their acknowledgement may depend
-    /// on those transfers, which they would otherwise starve.
+    /// The bytes that the throttle allows now, or `None` to wait. Retransmissions yield to
+    /// transfers that have waited longer. Their acknowledgement may depend on those transfers,
+    /// which they would otherwise starve.
     fn fair_budget(
         &mut self,
         transfer: &mut Transfer,
@@ -323,6 +335,7 @@ impl Server {
         self.remote_leader(group, self_id).or_else(hinted).or_else(first)
     }
 
+    /// Guesses that the group's next replica is its leader.
     pub(super) fn rotate_leader(&mut self, group: GroupId) {
         let machines = self.machines(group);
         let current = self.leaders.get(&group);
@@ -382,7 +395,8 @@ impl Server {
         ctx: &mut ProcessContext<'_>,
     ) {
         if self.local_leader(group).is_some() {
-            self.propose(group, ShardCommand::Release { shard: key.0, epoch: key.1 }, ctx.now);
+            let (shard, epoch) = key;
+            self.propose(group, ShardCommand::Release { shard, epoch }, ctx.now);
         }
         if let Some(transfer) = self.transfers.get_mut(&key) {
             // Suppress retransmission while the release commits.
@@ -391,6 +405,7 @@ impl Server {
         }
     }
 
+    /// Sends one key that the target requested during an on-demand migration.
     pub(super) fn on_fetch(
         &mut self,
         to: NodeId,
@@ -428,6 +443,7 @@ impl Server {
 fn build_chunk(outgoing: &OutgoingShard, start: &CopyCursor, batch: CopyBatch) -> MigrationChunk {
     let OutgoingShard { shard, epoch, from, to, ref data } = *outgoing;
     let CopyBatch { items, end, handoff, is_final } = batch;
+    // Backdated versions are visible from an earlier timestamp than their version number encodes.
     let backdated = data.backdated(&items);
     let (start, items, total_keys) = (start.clone(), items.into(), data.key_count());
     let (requested_key, is_dual_write, shard_checksum) = (None, false, None);
@@ -437,14 +453,14 @@ fn build_chunk(outgoing: &OutgoingShard, start: &CopyCursor, batch: CopyBatch) -
         from,
         to,
         start,
-        end: end,
+        end,
         items,
         backdated,
         clients: None,
         handoff,
         is_final,
         requested_key,
-        total_keys: total_keys,
+        total_keys,
         is_dual_write,
         checksum: shard_checksum,
     }

@@ -3,6 +3,10 @@
 //! The leader proposes each chunk that continues the copy and acknowledges it with the committed
 //! cursor, which any later leader can also report. Requests for missing keys block while those keys
 //! are fetched.
+//!
+//! A migration is identified by its shard and the epoch of the configuration that reassigns it. A
+//! chunk goes `from` the source group `to` the target group; the handoff chunk lets the target
+//! start serving. A dual write is a chunk that forwards one new write during the copy.
 
 use super::{RETRY_INTERVAL, Server, Task};
 use crate::app::{ApplyResult, ShardCommand};
@@ -47,13 +51,14 @@ impl Server {
         };
         let store = replica.state().store.clone();
         let key = (chunk.shard, chunk.epoch);
+        // The reply to an on-demand fetch of one key is independent of the cursor.
         if chunk.requested_key.is_some() {
             return self.propose(group, ShardCommand::Install(chunk.clone()), ctx.now);
         }
         if self.configurations.len() < chunk.epoch as usize {
             self.request_configurations(ctx);
         }
-        let is_finished = store.has_received(key.0, key.1) || store.has_aborted(key.0, key.1);
+        let is_finished = store.has_received(chunk.shard, chunk.epoch) || store.has_aborted(chunk.shard, chunk.epoch);
         if chunk.is_dual_write && !is_finished {
             self.incoming_dual_writes.push((from, chunk.clone()));
             return self.propose(group, ShardCommand::Install(chunk.clone()), ctx.now);

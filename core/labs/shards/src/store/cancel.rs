@@ -1,4 +1,8 @@
 //! Replicated state changes for cancelled migrations.
+//!
+//! A migration is identified by its shard and the epoch of the configuration that reassigns it.
+//! The target group aborts it as incoming and the source group as outgoing, each either before or
+//! after adopting that configuration.
 
 use super::{GroupStore, LocalShard, ShardPhase};
 use crate::configuration::ShardId;
@@ -28,7 +32,8 @@ impl GroupStore {
         true
     }
 
-    /// Retains the shard. Returns whether serving resumes, or `None` for a duplicate.
+    /// Keeps the shard in this group. Returns `Some(true)` if serving resumes, `Some(false)` if it
+    /// had not stopped yet, and `None` for a duplicate.
     pub fn abort_outgoing(&mut self, shard: ShardId, epoch: u32) -> Option<bool> {
         if let Some(outgoing) = self.outgoing_shards.remove(&(shard, epoch)) {
             let local = LocalShard { phase: ShardPhase::Serving, data: outgoing.data.clone() };
@@ -70,6 +75,7 @@ mod tests {
         })
     }
 
+    /// The store of `group` in epoch 1, in which group 1 owns the only shard.
     fn bootstrapped(group: u32) -> GroupStore {
         let shards = match group {
             1 => Vec::from([(SHARD, Rc::new(ShardData::default()))]),
@@ -79,7 +85,7 @@ mod tests {
         let mut store = GroupStore::default();
         store.init(&GroupBootstrap {
             group: GroupId(group),
-            initial_config: initial_config,
+            initial_config,
             shards,
             preload_node,
             bugs,

@@ -1,4 +1,7 @@
-//! A partial copy of a shard at the target.
+//! A partial copy of a shard at the target of a migration.
+//!
+//! The source copies in rounds, each covering the writes since the previous one, and the cursor
+//! records the progress. It may also forward each new write at once, as a *dual write*.
 
 use crate::chunk::{CopyCursor, MigrationChunk};
 use crate::data::{ShardData, is_next_version};
@@ -23,6 +26,7 @@ pub(super) struct IncomingShard {
 impl IncomingShard {
     pub(super) fn accepts(&self, chunk: &MigrationChunk) -> bool {
         if chunk.clients.is_some() {
+            // This chunk carries only per-client deduplication and lock state.
             // Dual writes may have advanced the cursor's versions.
             return (self.cursor.round, self.cursor.next_client)
                 == (chunk.start.round, chunk.start.next_client);
@@ -30,7 +34,7 @@ impl IncomingShard {
         self.cursor == chunk.start || self.has_dual_writes && self.cursor.is_within(chunk)
     }
 
-    /// Dual writes may arrive in any order.
+    /// Dual writes may arrive in any order. `keep_versions` retains older MVCC versions of the keys.
     pub(super) fn apply_dual_write(&mut self, chunk: &MigrationChunk, keep_versions: bool) {
         self.data.ingest(&chunk.items, &chunk.backdated, keep_versions);
         self.has_dual_writes = true;
@@ -40,7 +44,7 @@ impl IncomingShard {
         self.advance_cursor();
     }
 
-    /// Advances over contiguous dual writes.
+    /// Advances over contiguous dual writes, but only between rounds and after the first one.
     pub(super) fn advance_cursor(&mut self) {
         if self.cursor.round == 0 || self.cursor.last_key.is_some() || !self.has_dual_writes {
             return;

@@ -1,4 +1,4 @@
-//! Transaction steps and read-lock conflicts.
+//! Applies the steps of distributed transactions, and detects reads that conflict with their locks.
 
 use super::{GroupStore, SnapshotRead};
 use crate::app::ApplyResult;
@@ -70,6 +70,7 @@ impl GroupStore {
         apply_txn_step: &TxnStep,
     ) -> ApplyResult {
         let shard = self.shard_for(request);
+        // A key with a fetch source has not yet migrated here from the shard's previous owner.
         let is_available =
             self.serves(shard) && self.fetch_source(shard, &request.operation.key).is_none();
         let Some(local) = self.shards.get_mut(&shard).filter(|_| is_available) else {

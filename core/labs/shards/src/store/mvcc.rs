@@ -1,4 +1,4 @@
-//! Snapshot reads and MVCC garbage collection.
+//! Snapshot reads and MVCC garbage collection over the shards of one replica group.
 
 use super::{GroupStore, ShardPhase};
 use crate::configuration::ShardId;
@@ -14,6 +14,7 @@ pub struct SnapshotRead {
     pub read_ts: MvccTimestamp,
     /// Refused if `read_ts` is below the GC horizon.
     pub outcome: Outcome,
+    /// The shard's GC horizon at the time of the read.
     pub horizon: MvccTimestamp,
 }
 
@@ -32,13 +33,15 @@ impl GroupStore {
     ) -> Result<SnapshotRead, ShardId> {
         let (shard, key) = (self.shard_for(request), &request.operation.key);
         let end_key = self.end_key(shard);
+        // During a migration, a served key may still have to be fetched from its previous group.
         let is_available = self.serves(shard) && self.fetch_source(shard, key).is_none();
         let local = self.shards.get_mut(&shard).filter(|_| is_available).ok_or(shard)?;
         let data = Rc::make_mut(&mut local.data);
         let found = match request.operation.kind {
             OpKind::Scan(_) if matches!(local.phase, ShardPhase::Fetching(_)) => return Err(shard),
             OpKind::Scan(count) => data.scan_at(key, count, read_ts).map(|items| {
-                Outcome::Rows(ScanRows::new(key, items, end_key, Vec::from([shard.0.into()])))
+                let shards_scanned = Vec::from([shard.0.into()]);
+                Outcome::Rows(ScanRows::new(key, items, end_key, shards_scanned))
             }),
             _ => data.get_at(key, read_ts),
         };
@@ -50,13 +53,19 @@ impl GroupStore {
     pub fn has_garbage(&self, horizon: MvccTimestamp) -> bool {
         self.shards
             .values()
-            .any(|it| it.data.history_size().0 > 0 && it.data.window().gc_horizon < horizon)
+            .any(|it| {
+                let (old_versions, _bytes) = it.data.history_size();
+                old_versions > 0 && it.data.window().gc_horizon < horizon
+            })
     }
 
     /// Returns the number of versions dropped.
     pub fn collect_garbage(&mut self, horizon: MvccTimestamp) -> u64 {
         let window = ReadWindow { gc_horizon: horizon, max_read_ts: horizon };
-        let with_history = self.shards.values_mut().filter(|it| it.data.history_size().0 > 0);
+        let with_history = self.shards.values_mut().filter(|it| {
+            let (old_versions, _bytes) = it.data.history_size();
+            old_versions > 0
+        });
         with_history.map(|it| Rc::make_mut(&mut it.data).advance_window(window)).sum()
     }
 }

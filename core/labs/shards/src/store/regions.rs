@@ -1,5 +1,7 @@
-//! Splits and merges apply atomically with the entry that adopts their configuration, so every
-//! replica performs them at the same log index.
+//! Routing, splits and merges of regions: shards that each hold a contiguous key range.
+//!
+//! A split or merge applies atomically with the Raft entry that adopts its configuration, so every
+//! replica performs it at the same log index. `self.bugs` holds the enabled planted bugs.
 
 use super::{GroupStore, LocalShard};
 use crate::bugs::Bug;
@@ -8,6 +10,8 @@ use crate::data::ClientRequest;
 use alloc::rc::Rc;
 
 impl GroupStore {
+    /// The shard of the request's key. The client's choice, `request.region`, is trusted only under
+    /// hash sharding, where scans use it to name a shard. With regions it may be stale.
     #[must_use]
     pub fn shard_for(&self, request: &ClientRequest) -> ShardId {
         let by_hash = || self.configuration().is_some_and(|it| it.regions.is_none());

@@ -1,5 +1,7 @@
-//! Scans cover one region or, under hash sharding, all of the group's complete shards. They are
-//! read-only and not deduplicated.
+//! Range scans in one Raft group's store. Under range sharding, a scan covers one region (a shard
+//! that is a key range). Under hash sharding, it covers all of the group's *complete* shards: those
+//! that it serves and is not still fetching in a migration. Scans are read-only, so retries are not
+//! deduplicated.
 
 use super::{GroupStore, ShardPhase};
 use crate::configuration::ShardId;
@@ -12,7 +14,8 @@ impl GroupStore {
     /// `None` for the last region and under hash sharding.
     pub(super) fn end_key(&self, shard: ShardId) -> Option<Key> {
         let regions = self.configuration()?.regions.as_ref()?;
-        regions.bounds(shard)?.1.map(|key| Key::new(key))
+        let (_, end) = regions.bounds(shard)?;
+        end.map(|key| Key::new(key))
     }
 
     /// Returns `None` unless `shard` is complete here.

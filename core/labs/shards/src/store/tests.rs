@@ -1,4 +1,4 @@
-//! The target must end up with exactly the source's data.
+//! Shard migration tests: the target group must end up with exactly the source's data.
 
 use super::*;
 use crate::configuration::ConfigChange;
@@ -9,6 +9,8 @@ use shardlab_runtime::client::Op;
 use shardlab_storage::{Item, Value, Version};
 
 const SHARD: ShardId = ShardId(0);
+/// The configuration epoch that moves `SHARD` from group 1 to group 2.
+const MIGRATION_EPOCH: u32 = 2;
 
 fn awaiting_target() -> GroupStore {
     let configuration = |epoch, owner| {
@@ -32,7 +34,7 @@ fn awaiting_target() -> GroupStore {
         bugs,
         features: StoreFeatures::default(),
     });
-    store.adopt(&configuration(2, 2));
+    store.adopt(&configuration(MIGRATION_EPOCH, 2));
     store
 }
 
@@ -51,15 +53,16 @@ fn next_chunk(
     strategy: MigrationStrategy,
     max_bytes: u64,
 ) -> MigrationChunk {
+    let source_stopped = true;
     let (start, source) =
-        (store.copy_cursor(SHARD, 2), CopySource { data, stream: None, first_dual_write: None });
+        (store.copy_cursor(SHARD, MIGRATION_EPOCH), CopySource { data, stream: None, first_dual_write: None });
     let batch = strategy
         .protocol()
-        .next_batch(source, &start, true, max_bytes)
+        .next_batch(source, &start, source_stopped, max_bytes)
         .expect("strategy should produce a batch");
     let chunk = MigrationChunk {
         shard: SHARD,
-        epoch: 2,
+        epoch: MIGRATION_EPOCH,
         from: GroupId(1),
         to: GroupId(2),
         start: start,
@@ -93,6 +96,7 @@ fn client_state_is_chunked_idempotently() {
             timestamp: None,
             step: None,
         };
+        // Create each kind of client state: a deduplication entry, a lock or a rollback record.
         match client % 3 {
             0 => drop(data.apply(&request)),
             1 => drop(data.apply_txn_step(&request, &prewrite)),
@@ -102,6 +106,7 @@ fn client_state_is_chunked_idempotently() {
     for (seed, (strategy, ..)) in (0..100).zip(STRATEGIES.iter().cycle()) {
         let (mut store, mut sent, mut rng) = (awaiting_target(), Vec::new(), Rng::derive(seed, 1));
         if *strategy == MigrationStrategy::DualWrite {
+            // Deliver a dual write, then all keys without any client state.
             store.install(&Rc::new(MigrationChunk {
                 is_dual_write: true,
                 ..next_chunk(&store, &data, *strategy, 1)
@@ -112,16 +117,19 @@ fn client_state_is_chunked_idempotently() {
                 ..next_chunk(&store, &data, *strategy, u64::MAX)
             }));
         }
-        while !store.has_received(SHARD, 2) {
+        while !store.has_received(SHARD, MIGRATION_EPOCH) {
             let max_bytes = rng.between(50, 400);
             let chunk = next_chunk(&store, &data, *strategy, max_bytes);
+            // Items and client state may each take `max_bytes`, on top of a fixed overhead.
             assert!(chunk.bytes() <= 24 + 2 * max_bytes && sent.len() < 500, "{strategy:?}");
             sent.push(Rc::new(chunk));
+            // Deliver a random chunk sent so far, then the new one twice.
             for index in [rng.below(sent.len() as u64) as usize, sent.len() - 1, sent.len() - 1] {
                 store.install(&sent[index]);
             }
         }
         let received = &store.shard(SHARD).expect("target should hold the shard").data;
+        // 30 keys were preloaded and 30 written.
         assert_eq!(
             (received.handoff(), received.key_count()),
             (data.handoff(), 60),
@@ -135,7 +143,7 @@ fn checksum_mismatch_restarts_copy() {
     let data = preloaded_shard();
     for strategy in [MigrationStrategy::StopCopy, MigrationStrategy::OnDemand] {
         let (mut store, mut dropped_item, mut mismatches) = (awaiting_target(), false, 0);
-        while !store.has_received(SHARD, 2) {
+        while !store.has_received(SHARD, MIGRATION_EPOCH) {
             let mut chunk = next_chunk(&store, &data, strategy, 100);
             if let Some((_, others)) = chunk.items.split_last().filter(|_| !dropped_item) {
                 (chunk.items, dropped_item) = (others.into(), true);

@@ -1,6 +1,7 @@
 //! Crashes a client or the source, target or controller leader at each step of a migration.
 //!
-//! The crash points are sampled; `SHARDLAB_TEST_SCALE=113` tries all of them.
+//! The crash points are sampled. A full run tries every 113th, and `SHARDLAB_TEST_SCALE` divides
+//! that stride, so `SHARDLAB_TEST_SCALE=113` tries all of them.
 
 use shardlab_base::Time;
 use shardlab_lab_shards::Process;
@@ -11,7 +12,8 @@ use shardlab_testkit::{assert_holds, metric, run_headless, scale};
 
 use crate::LABS;
 
-/// Fault-free baseline. The shard spans several chunks.
+/// Fault-free baseline: shard `s0`, which spans several chunks, moves from replica group `g1` to
+/// `g2`. `settled` requires that migrations finish and all groups have the latest configuration.
 const SCENARIO: &str = "\
 seed     3
 network  latency 1ms..2ms
@@ -44,6 +46,7 @@ fn crash_points(session: &Session) -> (Vec<Time>, [String; 3]) {
             .node_name
             .clone()
     };
+    // The migration starts when the controller commits the configuration for the `move` at 1 s.
     let first = events.iter().position(|it| it.kind == "configured" && it.at >= Time(1_000_000));
     let last = events.iter().rposition(|it| ["shard-deleted", "move-cancelled"].contains(&it.kind));
     let (first, last) = (
@@ -74,7 +77,8 @@ fn crash_scenarios(strategy: &str, extra: &str) -> Vec<String> {
 
 #[test]
 fn migration_survives_crash_at_each_step() {
-    let step = scale::step(997, 113);
+    let (quick_stride, full_stride) = (997, 113);
+    let step = scale::step(quick_stride, full_stride);
     for (strategy, extra) in
         STRATEGIES.into_iter().flat_map(|strategy| [(strategy, ""), (strategy, CANCEL_COMMAND)])
     {
@@ -120,6 +124,7 @@ fn group_leader_selector_restarts_the_crashed_node() {
             .clone();
         assert!(machines(2_900).iter().find(is_leader).is_some_and(|next| next.name != leader));
         let events = session.events(0, u32::MAX).into_iter();
+        // Selects the crash at 2 s and the restart at 3 s, omitting the skew and the node starts.
         let faults = events.filter(|it| it.lane == TimelineLane::Fault && it.at.0 % 1_000_000 == 0);
         let affected: Vec<_> = faults.filter(|it| it.at.0 > 0).map(|it| it.node_name).collect();
         assert_eq!(affected, [leader.clone(), leader], "{group}");
@@ -149,6 +154,7 @@ fn group_used_as_node_warns_once() {
             "{line}: {diagnostics:?}"
         );
     }
+    // `g9` names a user-defined set of nodes, and `leave` accepts a replica group.
     assert_eq!(run_script("group g9: n1 n2\nat 1s crash g9\nat 2s leave g1").diagnostics(), []);
     let mistyped =
         Session::open(LABS, "shards 3 machines\nwhen shard-snet crash n1\n").diagnostics();

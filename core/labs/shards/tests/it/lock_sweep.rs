@@ -1,4 +1,9 @@
 //! Two-key transactions under random splits and faults are atomic and leave no locks.
+//!
+//! In scenario text, a *pair* is a two-key transaction, and `pairs 80%` is their share of all puts.
+//! A *region* is a key range. `versions` enables MVCC, `forward` makes a shard's old owner forward
+//! requests, and `moves` selects the migration strategy. `expect fresh` forbids stale reads;
+//! `unlocked` and `settled` require that no lock or migration remains at the end.
 
 use shardlab_runtime::session::Session;
 use shardlab_testkit::{bugs, counters, run_headless, scale, sweep, violations};
@@ -17,6 +22,7 @@ const COUNTERS: [&str; 6] = [
 ];
 
 /// Cycles through skewed snapshot reads, MVCC and no MVCC. A client always crashes.
+/// Coprime moduli vary the other options independently. `3kB` raises the region split size.
 fn scenario(seed: u64, extra: &str) -> String {
     let text = match seed % 3 {
         0 => region_sweep::mvcc_scenario(seed, extra),
@@ -34,6 +40,7 @@ fn scenario(seed: u64, extra: &str) -> String {
     format!("{text}at {crash_at}ms crash c2\nexpect atomic-pairs\nexpect unlocked\n")
 }
 
+/// Returns the values of `COUNTERS`, and the violations.
 fn run_scenario(text: &str) -> ([u64; 6], Vec<String>) {
     let session = run_headless(LABS, text);
     let mut violated = violations(&session);
@@ -58,6 +65,7 @@ fn atomic_under_hash_sharding_and_replica_moves() {
         let store =
             ["8 shards, balance count", "3 regions, balance group-per-shard"][seed as usize % 2];
         let text = scenario(seed, "");
+        // Replace the cluster statement, and drop the commands that address a region by key.
         let is_kept = |line: &&str| {
             !line.starts_with("shards") && !line.contains("\"k0") && !line.contains("\"k1")
         };
@@ -65,8 +73,9 @@ fn atomic_under_hash_sharding_and_replica_moves() {
         let text =
             format!("shards 5 machines, 2 groups, {store}, pairs 80%\n{}\n", lines.join("\n"));
         let (counts, violated) = run_scenario(&text);
-        assert!(counts[0] > 10 && violated.is_empty(), "{text}\n{counts:?} {violated:?}");
-        migrated_locks += counts[5];
+        let [committed_pairs, .., locks_moved] = counts;
+        assert!(committed_pairs > 10 && violated.is_empty(), "{text}\n{counts:?} {violated:?}");
+        migrated_locks += locks_moved;
     }
     assert!(scale::is_replay() || migrated_locks > 0);
 }
@@ -86,7 +95,8 @@ fn finds_split_that_drops_locks() {
     // The scenario must pass without the bug.
     assert_eq!(run_scenario(&scenario(seed, "")).1, Vec::<String>::new());
     let text = text(seed).replace("expect   linearizable\n", "");
-    bugs::assert_shrinks(LABS, &text, 14);
+    let max_statements = 14;
+    bugs::assert_shrinks(LABS, &text, max_statements);
 }
 
 fn run_verdicts(text: &str) -> Vec<shardlab_runtime::session::Verdict> {
@@ -125,6 +135,7 @@ fn commit_counts_both_keys_and_rollback_is_untested() {
     let store =
         "network latency 20ms\nat 2s c1: put a 1 and put x 1\nend 4s\nshards 4 shards, poll 10ms";
     assert_eq!(run_verdicts(&format!("{store}\nexpect keys = 2\n"))[0].holds, Some(true));
+    // The lock TTL is below the network latency, so the transaction rolls back.
     let rolled_back =
         run_verdicts(&format!("{store}, lock-ttl 10ms\nexpect atomic-pairs\nexpect failed = 2\n"));
     assert!(rolled_back[0].is_untested() && rolled_back[1].holds == Some(true), "{rolled_back:?}");

@@ -1,4 +1,23 @@
-//! Quantitative guarantees and replica placement. All times are simulated.
+//! Migration, routing, snapshot reads and replica placement, checked mostly through the metrics in
+//! `expect` lines. All times are simulated.
+//!
+//! In the scenarios, `n1` is a node, `g1` a Raft group and `s0` a shard. A region is a shard that
+//! covers a key range. The less obvious options are:
+//!
+//! - `moves`: the migration strategy.
+//! - `forward`: the source of a migration forwards requests instead of rejecting them.
+//! - `breaker 2`: two consecutive timeouts open a client's circuit breaker for a group.
+//! - `pairs 30%`: this share of the puts become two-key transactions.
+//! - `versions 3s`: old MVCC versions are retained for this long.
+//!
+//! The less obvious expectations are:
+//!
+//! - `settled`: every group has the latest configuration and all migrations have finished.
+//! - `unserved`: the number of shards that no group serves.
+//! - `keys-affected`: the share of keys with a write outage of over a second.
+//! - `affected-directly`: the share of operations that failed or took over a second on a group that
+//!   lost its leader.
+//! - `group-load`: the load of the busiest group relative to the mean.
 
 use shardlab_base::{Duration, Time};
 use shardlab_lab_shards::configuration::Configuration;
@@ -72,6 +91,7 @@ fn routes_despite_lagging_target_or_silent_source() {
         ));
     }
     // Here the client has the old owner's breaker open when the shard is served again.
+    // The cluster shrinks to three machines, groups and regions.
     let store = store.replace('4', "3");
     run_checked(&format!(
         "seed 3\n{store}, breaker 2, timeout 200ms\nat 500ms traffic t: 40/s, 100% get, keys uniform of 10, 2 clients\n\
@@ -313,6 +333,7 @@ fn migration_costs_other_groups_at_most_5_percent_throughput() {
             .views::<Process>()
             .find_map(|it| it.lab_metrics())
             .expect("scenario should have a sharded store");
+        // Skip s0 and s1, which belong to the migration's source and target groups.
         let unmoved = metrics.heat.since(Time(1_000_000)).filter(|(shard, _)| shard.0 >= 2);
         unmoved.map(|(_, count)| count.completed).sum::<u32>()
     };
@@ -330,7 +351,9 @@ fn heat_map_accounts_for_all_cpu_time() {
              at 1s traffic c: 200/s, 50% get 50% put, keys zipf 1.2, 8 clients\nat 1500ms move s0 to g2\nend 2s"
         ));
         let view = session.views::<Process>().next().expect("scenario should have a sharded store");
-        let map = HeatMap::build(view, (8, 4), None).expect("heat map should exist");
+        let (max_columns, max_rows) = (8, 4);
+        let map =
+            HeatMap::build(view, (max_columns, max_rows), None).expect("heat map should exist");
         let rows = map
             .rows
             .iter()
@@ -410,12 +433,14 @@ fn rack_diversity_survives_balancing_repair_and_drain() {
     );
     let configs = configurations(&session);
     for group in configs.iter().flat_map(|it| it.groups.iter()) {
+        // Node IDs start at 0 for n1, and each rack has three consecutive nodes.
         let mut racks: Vec<u32> = group.machines.iter().map(|it| it.0 / 3).collect();
         racks.sort_unstable();
         assert_eq!(racks, [0, 1, 2], "{group:?}");
     }
     let mut final_nodes =
         configs[configs.len() - 1].groups.iter().flat_map(|it| it.machines.iter());
+    // No replica remains on the drained n1 or the crashed n4.
     assert!(final_nodes.all(|it| ![0, 3].contains(&it.0)));
 }
 
@@ -461,6 +486,7 @@ fn restores_diversity_and_avoids_drained_nodes() {
         "{store}at 5s undrain n2\nat 10s crash r2\nend 12s\nexpect unserved = 0\nexpect replica-moves = 2"
     ));
     let configs = configurations(&run_checked(&format!("{store}at 5s join g2\nend 6s")));
+    // The new group must avoid the drained n1 and n2, whose node IDs are 0 and 1.
     let mut joined = configs.iter().flat_map(|it| &it.groups[1..]).peekable();
     assert!(joined.peek().is_some() && joined.all(|it| it.machines.iter().all(|node| node.0 > 1)));
 }
@@ -476,8 +502,8 @@ fn a_reader_whose_clock_is_far_ahead_does_not_hide_later_writes() {
     assert!(diagnostics.iter().any(|it| it.message.contains("require MVCC")), "{diagnostics:?}");
 }
 
-/// Traces retain only envelope summaries. These runs first differ in the bootstrap payload, which
-/// summaries omit.
+/// The trace keeps only a summary of each Raft message. The planted bug first changes a group's
+/// bootstrap entry, which the summary omits, so the runs diverge at two events that look equal.
 #[test]
 fn trace_diff_detects_differing_envelope_payload() {
     let text = "shards 3 machines, 1 group, 1 shard\nend 1s\n";

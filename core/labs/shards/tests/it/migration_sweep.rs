@@ -1,4 +1,9 @@
 //! Groups join and leave and shards move under random faults without losing or leaking data.
+//!
+//! In the scenarios, `g1` is a Raft group, `s0` a shard and `n1` a node. `one-owner` means that at
+//! most one group serves a shard, and `settled` that all migrations have finished by the end.
+//! `verify` compares checksums after a migration and copies again on a mismatch. `forward` makes
+//! the source forward requests instead of rejecting them.
 
 use std::fmt::Write;
 
@@ -31,6 +36,7 @@ const STORES: [(&str, u64, u64); 5] = [
     ("shards 3 machines, 3 groups, 9 shards, 1 replica, 1 controller", 3, 9),
 ];
 
+/// Fault kinds that replace `MIX` in the template. The kind `mix` is a random subset of all kinds.
 const FAULT_MIXES: [&str; 5] = [
     "crash blackout pause partition one-way lose duplicate reorder slow skew tear replay join leave",
     "wipe crash partition join leave",
@@ -41,7 +47,7 @@ const FAULT_MIXES: [&str; 5] = [
 
 const STRATEGIES: [&str; 5] = ["stop-copy", "catch-up", "on-demand", "dual-write", "atomic-slot"];
 
-/// Suffix that enables verification despite a planted bug.
+/// A scenario comment that, at the end of `extra`, enables `verify` despite a planted bug.
 const FORCE_VERIFY: &str = "# verified\n";
 
 fn random_commands(seed: u64, groups: u64, shards: u64) -> String {
@@ -91,6 +97,8 @@ fn random_intervention(rng: &mut Rng, at_ms: u64, shard: u64) -> String {
     }
 }
 
+/// `extra` holds additional scenario lines. Any content, even a blank line, turns off the random
+/// `verify` and `forward` options, so that runs with and without a planted bug are comparable.
 fn scenario(seed: u64, extra: &str) -> String {
     let (store, groups, shards) = STORES[(seed % STORES.len() as u64) as usize];
     let mix = FAULT_MIXES[(seed / STORES.len() as u64 % FAULT_MIXES.len() as u64) as usize];
@@ -110,6 +118,7 @@ fn scenario(seed: u64, extra: &str) -> String {
     )
 }
 
+/// Returns the values of the metrics in `names`, and the violated expectations.
 fn run_seed(seed: u64, extra: &str) -> ([u64; 5], Vec<String>) {
     let session = run_headless(LABS, &scenario(seed, extra));
     let names =
@@ -123,6 +132,7 @@ fn migrations_neither_lose_nor_leak_data() {
     let [moves, operations, cancelled, verified, mismatches] =
         sweep(&seeds, |seed| run_seed(seed, ""));
     assert_eq!(mismatches, 0, "copies differed from their source");
+    // Check that the sweep exercised enough, unless only one seed is being replayed.
     if !scale::is_replay() {
         let runs = seeds.len() as u64;
         assert!(moves > runs * 5 && operations > runs * 300);
@@ -143,7 +153,8 @@ fn finds_each_planted_bug() {
         "early-cutover",
     ];
     for bug_name in bug_names {
-        // This bug needs a lost reply just before a migration: about 1% of runs without extra loss.
+        // `lose-dedup` needs a lost reply just before a migration, which happens in only about 1%
+        // of runs without extra loss.
         let faults = if bug_name == "lose-dedup" { "network loss 5%\n" } else { "\n" };
         let bug = format!("bug {bug_name}\n{faults}");
         let found = (1..=120).find(|seed| !run_seed(*seed, &bug).1.is_empty());
@@ -167,9 +178,9 @@ fn verification_repairs_lossy_migration() {
         let mut runs = (1..=120)
             .filter(|seed| scenario(*seed, "").contains(strategy))
             .map(|seed| run_seed(seed, &bug));
-        let repaired = runs.find(|(counts, violated)| {
+        let repaired = runs.find(|([.., checksum_mismatches], violated)| {
             assert!(violated.is_empty(), "{bug_name}: {violated:?}");
-            counts[4] > 0
+            *checksum_mismatches > 0
         });
         assert!(repaired.is_some(), "{bug_name} never caused a checksum mismatch");
     }
@@ -177,6 +188,7 @@ fn verification_repairs_lossy_migration() {
 
 #[test]
 fn heat_map_counts_match_listed_operations() {
+    let (max_columns, max_rows, max_listed) = (8, 4, 3);
     for sharding in ["6 shards", "3 regions"] {
         let mut session = Session::open(
             LABS,
@@ -194,7 +206,7 @@ fn heat_map_counts_match_listed_operations() {
                 .flat_map(|row| &row.counts)
                 .fold(HeatCell::default(), |total, it| total.combine(*it))
         };
-        let full_map = HeatMap::build(view, (8, 4), None).expect("heat map should exist");
+        let full_map = HeatMap::build(view, (max_columns, max_rows), None).expect("heat map should exist");
         let total = sum(&full_map);
         assert!(total.failed > 10 && total.completed > 100, "{sharding}: {total:?}");
         let last_column = full_map.columns() - 1;
@@ -204,14 +216,14 @@ fn heat_map_counts_match_listed_operations() {
                 full_map.area([0, row], [last_column, row]).expect("area should be within the map");
             assert_eq!(full_map.cells(&area), [0..last_column + 1, row..row + 1]);
             zoomed = zoomed.combine(sum(
-                &HeatMap::build(view, (8, 4), Some(&area)).expect("heat map should exist")
+                &HeatMap::build(view, (max_columns, max_rows), Some(&area)).expect("heat map should exist")
             ));
             let slowest = session.explain(|history| {
-                let found = operations(history, view, &area, 3);
-                listed += found.0;
-                found.1
+                let (count, slowest) = operations(history, view, &area, max_listed);
+                listed += count;
+                slowest
             });
-            assert!(slowest.len() == 3 && slowest[0].text.contains(" after "), "{slowest:?}");
+            assert!(slowest.len() == max_listed && slowest[0].text.contains(" after "), "{slowest:?}");
         }
         assert_eq!(
             (zoomed, listed),

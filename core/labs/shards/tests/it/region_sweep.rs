@@ -1,4 +1,7 @@
 //! Regions split, merge and move under random faults without violating an invariant.
+//!
+//! A *region* is a shard that covers a key range, as in TiKV. `one-owner` expects that at most one
+//! group serves a shard at a time, and `settled` that all migrations have finished by the end.
 
 use std::fmt::Write;
 
@@ -8,6 +11,7 @@ use shardlab_testkit::{bugs, counters, run, run_headless, scale, sweep, violatio
 
 use crate::LABS;
 
+/// `nemesis` injects random faults; `MIX` is replaced by a list of fault kinds.
 const TEMPLATE: &str = "\
 network  latency 1ms..3ms
 load     12 keys \"k{n2}\"
@@ -100,7 +104,8 @@ fn finds_each_region_bug() {
     }
 }
 
-/// Adds snapshot reads, scans and clock skew.
+/// Adds snapshot reads, scans and clock skew. Coprime moduli vary the options independently:
+/// `verify` checksums each migration, and `forward` makes its source forward requests.
 pub(crate) fn mvcc_scenario(seed: u64, extra: &str) -> String {
     let (staleness_ms, verify) =
         ([0, 300, 900][(seed % 7 % 3) as usize], extra.is_empty() && seed % 11 < 5);
@@ -158,7 +163,7 @@ fn returning_half_is_not_lost() {
     sweep(&scale::seeds(8, 1..=40), |seed| run_scenario(&format!("seed {seed}\n{RETURNING_HALF}")));
 }
 
-/// A region with a paused migration is merged away and can no longer be resumed.
+/// The merge removes a region whose migration is paused, so no command could resume it later.
 const PAUSED_MERGE: &str = "\
 network  latency 1ms..3ms
 shards   3 machines, 2 groups, 1 region, balance off
@@ -180,7 +185,7 @@ fn paused_region_can_merge() {
     assert_eq!((splits, merges, moves, violated), (1, 1, 2, Vec::new()));
 }
 
-/// Cluster declarations with their replication factor.
+/// Clusters to run with one Raft group per shard, each with its replication factor.
 const GROUP_PER_SHARD: [(&str, usize); 3] = [
     ("shards 6 machines, 1 group, 3 regions, split-load 25/s, snapshot every 4kB", 3),
     ("shards 5 machines, 2 groups, 4 shards, poll 20ms, timeout 100ms", 3),
@@ -216,13 +221,14 @@ fn leader_and_replica_moves_lose_no_data() {
         let violated =
             session.verdicts().into_iter().find(|it| it.holds != Some(true) && !it.is_untested());
         assert_eq!(violated, None, "{text}");
+        // Metric values are in millionths.
         for metric in session.final_metrics() {
             leader_moves +=
                 if metric.name == "leader-moves" { metric.value / 1_000_000 } else { 0 };
             replica_moves +=
                 if metric.name == "replica-moves" { metric.value / 1_000_000 } else { 0 };
         }
-        // Every member group ends with one shard and no surplus replica.
+        // Every group in the final configuration has one shard (one tile) and no surplus replica.
         session.seek(session.end());
         let view = session
             .views::<Process>()

@@ -1,4 +1,8 @@
 //! Regression scenarios for the placement driver and the circuit breaker.
+//!
+//! `balance group-per-shard` enables the placement driver, which gives each shard its own Raft
+//! group and balances leaders and replicas across nodes. A region is a shard that holds a key range.
+//! `breaker 2` opens a client's circuit breaker for a group after two consecutive timeouts.
 
 use shardlab_runtime::session::Session;
 use shardlab_testkit::run_to_end;
@@ -84,6 +88,8 @@ fn breaker_opens_mid_scan_and_on_quorum_loss() {
         "at 2s partition n1 | n3",
         "at 2s partition n2 | n3",
         "end 12s",
+        // Operations that were slow or failed only because they fanned out to a leaderless group or
+        // queued behind a request to one.
         "expect affected-indirectly < 5%",
     ]);
 }

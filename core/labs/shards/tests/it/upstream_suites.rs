@@ -5,6 +5,9 @@
 //!
 //! Tests keep their upstream names, in which a "clerk" is a client, "ctrler" and "master" mean the
 //! controller, and `5a` to `5c` are parts of the MIT lab.
+//!
+//! Scenarios name nodes `n1`, replica groups `g1`, shards `s0` and clients `c1`. A region is a
+//! range shard, as in TiKV. The metric `unserved` counts the shards that no group serves.
 
 use std::fmt::Write;
 use std::rc::Rc;
@@ -23,6 +26,8 @@ const RELIABLE: &str = "network latency 1ms..3ms\n";
 const UNRELIABLE: &str = "network latency 1ms..27ms, loss 10%\n";
 /// The unreliable network of DSLabs.
 const LOSSY: &str = "network latency 1ms..3ms, loss 20%\n";
+/// `one-owner`: at most one group serves a shard at a time. `settled`: at the end, every group has
+/// the latest configuration and all migrations have finished.
 const INVARIANTS: &str = "expect linearizable\nexpect durable\nexpect one-owner\nexpect settled\n";
 const OPERATION_MIX: &str = "40% get 20% put 20% cas 20% append";
 
@@ -42,7 +47,8 @@ fn run_checked(scenario: &str) -> Session {
     session
 }
 
-/// Runs 12 shards and 60 keys, starting with one group and nodes for `groups`.
+/// Runs traffic on 12 shards and 60 keys for `seconds`. The store starts with one group, but has
+/// enough nodes for `groups` groups of three. `script` holds further scenario lines.
 fn run_store(network: &str, groups: u32, clients: u32, seconds: u32, script: &str) -> Session {
     let (machines, rate) = (3 * groups, clients * if network == RELIABLE { 30 } else { 3 });
     run_checked(&format!(
@@ -58,6 +64,7 @@ fn nodes_of(group: u32) -> String {
     format!("n{} n{} n{}", 3 * group - 2, 3 * group - 1, 3 * group)
 }
 
+/// Seeks to `millis` and returns a metric, converted from millionths to whole units.
 fn metric_at(session: &mut Session, millis: u64, name: &str) -> i64 {
     session.seek(Time(millis * 1_000));
     while !session.compute(1_000_000) {}
@@ -65,7 +72,7 @@ fn metric_at(session: &mut Session, millis: u64, name: &str) -> i64 {
     found.unwrap_or_else(|| panic!("missing metric `{name}`")).value / 1_000_000
 }
 
-/// Each configuration with its shard count per group.
+/// Every configuration of the run, oldest first, as (shard count per group, configuration).
 fn configurations(session: &mut Session) -> Vec<(Vec<usize>, Rc<Configuration>)> {
     session.seek(session.end());
     while !session.compute(1_000_000) {}
@@ -88,6 +95,7 @@ fn final_shard_counts(session: &mut Session) -> Vec<usize> {
     configurations(session).pop().expect("a configuration should exist").0
 }
 
+/// Scenario lines that apply `command` to each group in turn, `step_ms` apart.
 fn staggered(
     command: &str,
     groups: std::ops::RangeInclusive<u32>,
@@ -154,6 +162,7 @@ mod mit {
             expect settled\nexpect shard-moves = 6\n"
         ));
         let mut stored_bytes = |millis| {
+            // Called only to seek to `millis`.
             metric_at(&mut session, millis, "shard-moves");
             let view =
                 session.views::<Process>().next().expect("scenario should have a sharded store");
@@ -166,6 +175,7 @@ mod mit {
             let data = stores.flat_map(|it| {
                 it.shards().map(|it| &it.1.data).chain(it.outgoing_shards().map(|it| &it.data))
             });
+            // Each shard has three replicas.
             data.map(|it| it.live_bytes()).sum::<u64>() / 3
         };
         let (before, after) = (stored_bytes(900), stored_bytes(3_000));
@@ -191,6 +201,7 @@ mod mit {
 
     fn join_and_leave_many(network: &str, clients: u32) {
         let seconds = if network == RELIABLE { 6 } else { 24 };
+        // The groups start leaving halfway through the run.
         let script = staggered("join", 2..=9, (1_000, 100))
             + &staggered("leave", 2..=9, (seconds * 500, 100));
         let mut session = run_store(network, 9, clients, seconds, &script);
@@ -282,7 +293,8 @@ mod mit {
         assert_eq!(moves, [0, 6, 6, 12]);
     }
 
-    /// Injects a controller fault (n7 to n9) right after each join or leave.
+    /// Injects a controller fault right after each join or leave. `fault` maps a controller's node
+    /// number (7 to 9) to the commands that start and end the fault.
     fn run_with_controller_faults(network: &str, clients: u32, fault: impl Fn(u32) -> [String; 2]) {
         let mut script = String::new();
         for round in 0..6 {
@@ -438,6 +450,7 @@ mod dslabs {
         let moves: String =
             (0..5).map(|it| format!("at {}ms move s{it} to g2\n", 2_000 + 100 * it)).collect();
         let configs = config_history(1, &format!("at 1s join g2\n{moves}at 3s join g3\n"));
+        // From the end of the join, g1 loses its five shards one by one.
         assert!(configs[2..8].iter().map(|it| it.0[0]).eq((0..=5).rev()));
         assert_eq!(configs[9].0, [3, 4, 3]);
     }
@@ -540,6 +553,7 @@ mod dslabs {
 
     #[test]
     fn test10_to_test14_searches() {
+        // The seed's low three bits select 1 or 2 groups, 1 or 2 clients and 1 or 3 replicas.
         for (groups, clients, replicas, seed) in scale::seeds(8, 0..=39)
             .into_iter()
             .map(|it| (1 + it % 2, 1 + it / 2 % 2, 1 + it / 4 % 2 * 2, it))

@@ -1,7 +1,7 @@
 //! SQL transactions stay atomic despite gateway crashes and statement timeouts.
 //!
-//! The result checker replays the gateway's own decisions, so these tests also assert balances
-//! directly.
+//! The gateway is the node that runs SQL and coordinates commits. The `correct-results` checker
+//! replays the gateway's own decisions, so these tests also assert balances directly.
 
 use std::fmt::Write as _;
 
@@ -25,7 +25,8 @@ const TIMEOUT: &str = "timeout";
 const ABORTED: &str =
     "current transaction is aborted, commands ignored until end of transaction block";
 
-/// Locks account 1 from 1 s to 5 s. Statements queued behind a lock waiter time out after 1 s.
+/// Locks account 1 from 1 s to 5 s. While a client's statement waits for that lock, the client's
+/// later requests queue behind it and time out after 1 s.
 const HOLD_LOCK: &str = r#"at 1s ann: run "begin; select v from a where id = 1 for update"
     at 5s ann: run "commit""#;
 
@@ -317,6 +318,7 @@ fn random_transfers_preserve_the_total_across_gateway_crashes() {
     }
 }
 
+/// The snapshot is the gateway's saved state on disk, not an MVCC snapshot.
 #[test]
 fn a_stale_snapshot_does_not_overwrite_a_commit_decision() {
     let events = format!(

@@ -1,4 +1,9 @@
 //! Sharded SQL on the simulated network: results, diagnostics and random faults.
+//!
+//! In the scenarios, `ann: run "..."` submits SQL as client `ann`, and `row 1us` is the processing
+//! time per row. `correct-results` compares every result with a single-node reference database.
+//! The cluster option `partial` allows results that omit unresponsive shards. Upper-case words such
+//! as `TOPOLOGY` are placeholders that the tests replace.
 
 use std::cell::Cell;
 use std::fmt::Write as _;
@@ -140,20 +145,22 @@ fn view_reports_shard_and_stage_costs() {
     assert!(history[2].csv().ends_with("159,\n160,\n"));
     let shard_costs = scatter_query.plan.iter().flat_map(|line| &line.shard_costs);
     assert!(shard_costs.map(|it| (it.index, it.rows)).eq([(0, 60), (1, 60), (2, 60), (3, 60)]));
-    let completions_for = |before| command::completions(before, &cluster_view(&session).tables).1;
+    let completions_for = |text_before_cursor| {
+        let (_partial_word, completions) =
+            command::completions(text_before_cursor, &cluster_view(&session).tables);
+        completions
+    };
     assert_eq!(completions_for("select 1; SEL"), ["select"]);
     assert_eq!(completions_for("select t.i")[0], "id");
     assert!(completions_for("select 'i").is_empty() && completions_for("select ").is_empty());
-    assert_eq!(scatter_query.columns[0], ("n".into(), true));
+    let is_numeric = true;
+    assert_eq!(scatter_query.columns[0], ("n".into(), is_numeric));
     let slowest: Vec<&str> =
         scatter_query.shards.iter().filter(|it| it.is_slowest).map(|it| it.name.as_str()).collect();
     assert_eq!(slowest, ["n3"]);
     let gather_cost = scatter_query.plan.iter().find_map(|line| line.cost).expect("a gather stage");
-    assert_eq!(
-        (gather_cost.rows, gather_cost.rows),
-        (240, scatter_query.transferred.0),
-        "expected 60 rows per shard"
-    );
+    let (transferred_rows, _bytes) = scatter_query.transferred;
+    assert_eq!((gather_cost.rows, transferred_rows), (240, 240), "expected 60 rows per shard");
     let rows_scanned: u64 =
         scatter_query.shards.iter().filter_map(|it| it.cost).map(|it| it.rows_scanned).sum();
     assert_eq!(rows_scanned, 4_000);
@@ -170,7 +177,7 @@ fn view_reports_shard_and_stage_costs() {
 #[test]
 fn multiline_sql_round_trips() {
     let sql = "select id -- the key\nfrom t\n\nwhere id = 'a''b'";
-    assert_eq!(command::validate(sql), Ok(1));
+    assert_eq!(command::validate(sql), Ok(1), "expected one statement");
     let text = format!("sql 2 shards\nat 1s {}\nend 2s\n", command::to_scenario_line("you", sql));
     let session = run_to_end(LABS, &text);
     let history = completed(&session);
@@ -196,6 +203,7 @@ fn writes_are_atomic_across_crashes() {
         end 5s\nexpect correct-results\n";
     let (mut pending, mut applied, mut not_applied) = (0, 0, 0);
     for node in ["n2", "gateway"] {
+        // Crash about once per millisecond over the 30 ms that follow the start of the update.
         for crash_time_us in (0..30).map(|step| 2_000_000 + step * 997) {
             let text =
                 text.replace("CRASH_TIME", &format!("{crash_time_us}us")).replace("NODE", node);
@@ -270,12 +278,14 @@ fn results_are_correct_under_faults() {
             session.verdicts().into_iter().filter(|it| it.holds != Some(true)).collect();
         assert!(failures.is_empty(), "{text}\n{failures:?}");
         let lines = summaries(&session);
+        // The count that an expectation reports: 0 is `correct-results`, 1 `statement-timeouts`.
         let measured = |index: usize| {
             let measured = session.verdicts()[index].measured.replace(',', "");
             measured.split(' ').next().and_then(|it| it.parse::<u64>().ok()).unwrap_or(0)
         };
         answered += measured(0);
         timed_out += measured(1);
+        // The final query must succeed, with a summary such as "1 row from 4 of 4 shards".
         assert!(lines.last().is_some_and(|it| it.contains("row from")), "{seed}: {lines:?}");
     }
     assert!(
@@ -383,6 +393,7 @@ fn shard_failure_before_prepare_aborts() {
     // The restarted shard has lost its unprepared writes.
     let session = transfer("at 3.5s crash n1\nat 3.6s restart n1", "5s");
     let ann = client_results(&session, "ann");
+    // Ann's statements are CREATE TABLE, INSERT, BEGIN, UPDATE and, at index 4, COMMIT.
     assert!(ann[4].contains("was restarted"), "{ann:?}");
     assert_eq!(client_results(&session, "bob"), ["400"]);
     // The partitioned shard never votes, so the transaction aborts.
@@ -466,7 +477,7 @@ fn snapshot_survives_shard_but_not_gateway_restart() {
     }
 }
 
-/// Cross-shard transfers under faults. Each starts with ROLLBACK to clear a failed block.
+/// Cross-shard transfers under faults. Each starts with ROLLBACK to clear an aborted transaction.
 const TRANSFERS: &str = "\
 network  latency 1ms..3ms
 sql      TOPOLOGY, timeout 150ms, row 1us
@@ -511,7 +522,7 @@ fn random_sessions(seed: u64, uses_prepared_txns: bool) -> String {
     let topologies = ["4 shards", "3 shards, 2 replicas", "1 shards, 2 replicas", "2 shards"];
     let (fault_mix, topology) =
         (fault_mixes[rng.below(4) as usize], topologies[rng.below(4) as usize]);
-    let has_foreign_keys = rng.bernoulli(500_000);
+    let has_foreign_keys = rng.bernoulli(500_000); // Parts per million.
     let rules = concurrent::REFERENTIAL_ACTIONS[rng.below(4) as usize];
     let tables = match has_foreign_keys {
         true => format!(
@@ -618,7 +629,7 @@ thread_local! {
     static ROWS_PROCESSED: Cell<u32> = const { Cell::new(0) };
 }
 
-/// Each row takes a microsecond.
+/// Interrupts long statements. Its fake millisecond clock advances by a microsecond per row.
 static BUDGET: ExecutionBudget = ExecutionBudget::new(|rows| {
     ROWS_PROCESSED.set(ROWS_PROCESSED.get() + rows);
     ROWS_PROCESSED.get() / 1_000
@@ -643,7 +654,8 @@ fn dry_run_reports_progress_and_can_be_cancelled() {
         let view = session.views::<Process>().next().expect("a SQL cluster");
         BUDGET.begin();
         let result = run_on_copy(view, (client, text), &BUDGET);
-        assert_eq!(BUDGET.end(), ROWS_PROCESSED.get() > budget::ROW_THRESHOLD, "{text}");
+        let was_interrupted = BUDGET.end();
+        assert_eq!(was_interrupted, ROWS_PROCESSED.get() > budget::ROW_THRESHOLD, "{text}");
         (result.as_ref().map(summarize), ROWS_PROCESSED.get())
     };
     let summary = |client, text| try_statement(client, text).0;

@@ -1,4 +1,8 @@
 //! An interactive run pauses before expensive SQL, and has the same trace when resumed.
+//!
+//! A `Session` is one simulation run. It *halts* before an event that exceeds its wall-clock
+//! `ExecutionBudget`, until `lift_time_limit` is called. The budget's soft time limit applies only
+//! above `ROW_THRESHOLD` rows. `Time` counts simulated microseconds.
 
 use std::cell::Cell;
 
@@ -13,7 +17,7 @@ thread_local! {
     static ROWS_PROCESSED: Cell<u32> = const { Cell::new(0) };
 }
 
-/// A budget whose clock advances one microsecond per row.
+/// A budget whose clock, read in milliseconds, advances one microsecond per row.
 fn test_budget() -> &'static ExecutionBudget {
     Box::leak(Box::new(ExecutionBudget::new(|rows| {
         ROWS_PROCESSED.set(ROWS_PROCESSED.get() + rows);
@@ -24,13 +28,14 @@ fn test_budget() -> &'static ExecutionBudget {
 const BASE_SCENARIO: &str = "sql 2 shards\nend 3s\nexpect correct-results\n\
     at 100ms ann: run \"create table t as select i from generate_series(1, 2200) i\"\n";
 const EXPENSIVE_QUERY: &str = "select count(*) from generate_series(1, 2500000)";
+const EVENTS_PER_STEP: u32 = 100;
 
 /// Computes until done or halted. Returns the most rows processed by one call.
 fn compute_all(session: &mut Session) -> u32 {
     let mut max_rows = 0;
     for _ in 0..100_000 {
         ROWS_PROCESSED.set(0);
-        let is_finished = session.compute(100);
+        let is_finished = session.compute(EVENTS_PER_STEP);
         max_rows = max_rows.max(ROWS_PROCESSED.get());
         if is_finished {
             return max_rows;
@@ -43,7 +48,8 @@ fn compute_all(session: &mut Session) -> u32 {
 fn run_halts_before_expensive_event_and_resumes_identically() {
     let cross_join = "select count(*) from t a, t b where a.i <> b.i";
     for (line, earliest_halt_us) in [
-        // Expensive at boot, at the gateway, in the reference database, and while writing.
+        // Each statement becomes expensive at a different point: during startup, in the first
+        // event, on arrival at 1 s, or (1_000_001) in a later event of its execution.
         (format!("when gateway started bob: run \"{EXPENSIVE_QUERY}\""), 0),
         (format!("at 0ms bob: run \"{EXPENSIVE_QUERY}\""), 0),
         (format!("at 1s bob: run \"{EXPENSIVE_QUERY}\""), 1_000_000),
@@ -95,7 +101,7 @@ fn only_edits_before_a_halt_clear_it() {
     session.edit(&format!("{expensive_scenario}at 2s crash n1\n"));
     assert!(compute_all(&mut session) < ROW_THRESHOLD && session.halted() == Some(Time(1_000_000)));
     let mut comparison = TraceDiff::new(&session, &expensive_scenario);
-    let mut steps = (0..1_000).map(|_| comparison.step(&session, 100));
+    let mut steps = (0..1_000).map(|_| comparison.step(&session, EVENTS_PER_STEP));
     let found = steps.find(|it| !matches!(it, TraceDiffStatus::InProgress(_)));
     assert_eq!(found, Some(TraceDiffStatus::Halted(session.event_count())));
     session.edit(BASE_SCENARIO);
@@ -118,6 +124,7 @@ fn high_per_row_cost_halts_run() {
     let text = format!(
         "{BASE_SCENARIO}at 1s bob: run \"select count(*) from generate_series(1, 100000)\"\n"
     );
+    // Shrink the setup table from 2200 rows to 2, so that only the query is expensive.
     let mut session = Session::open_with_budget(LABS, &text.replace("2200", "2"), &SLOW_BUDGET);
     compute_all(&mut session);
     assert_eq!(session.halted(), Some(Time(1_000_000)));

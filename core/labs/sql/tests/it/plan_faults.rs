@@ -9,6 +9,7 @@ use shardlab_testkit_sql::{cluster, rows};
 use crate::LABS;
 use crate::cluster::{client_results, completed};
 
+/// `u` is sharded by its primary key, `o` by its column `u`, and `r` is copied to every shard.
 const TABLES: &str = "create table u (id int primary key, c int); create table r (c int) shard by reference; \
     create table o (id int, u int, n int) shard by hash (u); create index by_id on o (id) global; \
     insert into u select i, i % 5 from generate_series(1, 30) as i; insert into r values (1), (2); \
@@ -56,6 +57,9 @@ const PLAN_CASES: [(&str, &str, &str); 23] = [
 ];
 
 /// The statement's first reported outcome. Also checks all results against the reference database.
+///
+/// `option` is an SQL statement that configures the session. `partial_option` is empty, or
+/// `, partial` to let queries omit unresponsive shards. `fault` holds extra scenario lines.
 fn first_outcome(option: &str, sql: &str, partial_option: &str, fault: &str) -> StatementOutcome {
     let text = format!(
         "sql 3 shards, timeout 200ms{partial_option}\nnetwork latency 1ms\nat 1s ann: run \"{TABLES}; {option}\"\n\
@@ -81,8 +85,10 @@ fn first_outcome(option: &str, sql: &str, partial_option: &str, fault: &str) -> 
 
 #[test]
 fn every_plan_type_reports_the_unresponsive_shard() {
+    // One fault time per case in a quick test run, and three in a full one.
     let (injection_points, mut runs) = (scale::count(1, 3), 0);
     for (option, sql, plan_fragment) in PLAN_CASES {
+        // Resetting an option that was never set is a placeholder without effect.
         let option =
             if option.is_empty() { "reset scatter".into() } else { format!("set {option}") };
         if !plan_fragment.is_empty() {
@@ -100,10 +106,9 @@ fn every_plan_type_reports_the_unresponsive_shard() {
             for (injection_point, shard) in
                 (0..injection_points).flat_map(|it| [(it, 0), (it, 1), (it, 2)])
             {
-                // Spread the fault times over the statement's fault-free duration.
-                let fault_time_us = 2_000_100
-                    + baseline.0 / (Duration::millis(1).0 / 1_000) * injection_point
-                        / injection_points;
+                // Spread the fault times over the statement's fault-free duration, beginning just
+                // after its start at 2 s.
+                let fault_time_us = 2_000_100 + baseline.0 * injection_point / injection_points;
                 let fault = format!("at {fault_time_us}us {inject}\nat 3s {heal}")
                     .replace("NODE", &format!("n{}", shard + 1));
                 runs += 1;

@@ -1,4 +1,7 @@
 //! Prepared transactions survive crashes.
+//!
+//! `ann`, `bob` and `cyd` are clients. `correct-results` compares every result with that of a
+//! single-node reference database.
 
 use shardlab_testkit::run_to_end;
 
@@ -34,6 +37,7 @@ fn prepared_transactions_survive_crashes() {
             let is_prepared =
                 client_results(&session, "ann").contains(&"PREPARE TRANSACTION".into());
             *(if is_prepared { &mut survived } else { &mut lost }) += 1;
+            // `cyd` adds 10 to each of three rows, which hold 1 if the transaction committed.
             let sum = if is_prepared && decision == "commit" { "33" } else { "30" };
             assert_eq!(client_results(&session, "cyd"), ["UPDATE 3", sum], "{text}");
         }

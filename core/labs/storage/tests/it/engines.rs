@@ -18,13 +18,14 @@ const ENGINES: [&str; 3] = [
     "btree, cache 64kB, log 50kB",
 ];
 
-/// Periodic crashes with torn writes.
+/// Periodic crashes with torn writes. `bug` is a statement that enables a planted bug, or empty.
 fn crash_scenario(kind: &str, seed: u64, bug: &str) -> String {
     let mut scenario = format!(
         "seed {seed}\nend 2s\ndisk bandwidth 1MB/s\n\
          engine {kind}, 2000 keys, 8 workers, reads 30%, scans 2%, deletes 20%, think 1ms\n\
          expect crash-safe\nexpect correct-reads\n{bug}"
     );
+    // A crash every 97 ms, starting at a time that depends on the seed.
     for at in (150 + seed * 7 % 50..1_900).step_by(97) {
         scenario.push_str(&format!("at {at}ms tear n1\nat {}ms crash n1\n", at + 1));
         scenario.push_str(&format!("at {}ms restart n1\n", at + 3));
@@ -40,6 +41,7 @@ fn violations(scenario: &str) -> Vec<String> {
 
 #[test]
 fn torn_writes_lose_no_acknowledged_data() {
+    // A quick test run samples 3 seeds from the range; a full one uses all.
     for seed in scale::seeds(3, 1..=12) {
         for kind in ENGINES {
             assert_eq!(
@@ -54,6 +56,7 @@ fn torn_writes_lose_no_acknowledged_data() {
 #[test]
 #[ignore = "slow: searches seeds for the bugs whose failing cases are pinned in `tests/bugs`"]
 fn planted_bugs_are_detected() {
+    // `ignore-snapshots` needs MVCC and has its own test below.
     for (_, keyword, _) in BUGS.iter().filter(|(_, keyword, _)| *keyword != "ignore-snapshots") {
         let bug = format!("bug {keyword}\n");
         let detects_bug = |kind: &&str| {
@@ -61,10 +64,11 @@ fn planted_bugs_are_detected() {
         };
         let kinds: Vec<&str> = ENGINES.into_iter().filter(detects_bug).collect();
         // A bug must affect only engines that have the faulty component.
+        let (lsm_engines, btree_engines) = (&ENGINES[..2], &ENGINES[2..]);
         let affected = match *keyword {
-            "no-journal" => &ENGINES[2..],
+            "no-journal" => btree_engines,
             "ack-before-sync" | "early-wal-truncation" => &ENGINES[..],
-            _ => &ENGINES[..2],
+            _ => lsm_engines,
         };
         let only_expected_engines =
             !kinds.is_empty() && kinds.iter().all(|kind| affected.contains(kind));
@@ -155,9 +159,10 @@ fn ycsb_workloads_have_standard_mixes() {
         let (keys, mut rng) =
             (KeyGenerator::new("", workload.keys, workload.distribution), Rng::derive(1, 1));
         let (mut counts, mut inserted) = ([0; 5], 0);
+        // Skip the first 100 operations, which load the keys. `counts` is ordered like `mix`.
         for op_index in 100..100_100 {
             counts[match workload.next_op(&keys, op_index, &mut inserted, &mut rng) {
-                (_, Some(_)) => 4,
+                (_, Some(_follow_up_write)) => 4,
                 (StorageOp::Scan { .. }, _) => 3,
                 (StorageOp::Put { key: 100.., .. }, _) => 2,
                 (StorageOp::Get(_), _) => 0,

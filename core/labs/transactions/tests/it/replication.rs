@@ -1,4 +1,9 @@
 //! Transactions on a replicated database during failover.
+//!
+//! In the scenarios, `t1: ...` is one step of a scripted session, and `nemesis` injects the listed
+//! faults at random. `total` is the sum of all committed rows, and `drift` is its difference from
+//! the expected sum, which reveals lost updates. `expect recovered` checks that committed rows
+//! survive an outage. A verdict's `measured` text is "nothing lost" even if there was no outage.
 
 use shardlab_lab_transactions::Process;
 use shardlab_lab_transactions::history::TransactionStatus;
@@ -54,7 +59,7 @@ fn leader_crash_aborts_open_transactions() {
 fn workloads_stay_serializable_and_durable_under_faults() {
     for seed in scale::seeds(4, 1..=12) {
         let txn_kind = ["transfer", "increment", "add", "transfer for update"][seed as usize % 4];
-        let total = if seed % 4 == 0 || seed % 4 == 3 { "total = 2000" } else { "total > 2000" };
+        let total = if txn_kind.starts_with("transfer") { "total = 2000" } else { "total > 2000" };
         let (session, _) = run(&format!(
             "seed {seed}\ndatabase a: serializable, 20 rows = 100, 8 clients {txn_kind}, backoff 1ms..20ms, 3 replicas\n\
              nemesis crash pause partition one-way lose duplicate reorder slow, every 300ms..1s, lasting 50ms..700ms, from 500ms, until 7s\n\
@@ -217,11 +222,13 @@ fn history_includes_deposed_leader_responses() {
         .expect("the new leader should open the database");
     assert_eq!(db.steps.len(), 4, "{:?}", transcript(&db));
     assert!(opened.at > db.steps[0].at && opened.at < db.steps[1].at, "{opened:?}");
+    // The old leader answers both `t1`'s write, as part of transaction 0, and `t2`'s read.
     assert_eq!(
         (&db.steps[1].result, db.steps[1].transaction),
         (&StepResult::RowsAffected(1), Some(0))
     );
-    assert_eq!(db.steps[2].reads, [(0, 0)]);
+    let (row_x, initial_version) = (0, 0);
+    assert_eq!(db.steps[2].reads, [(row_x, initial_version)]);
     assert!(db.transactions.iter().all(|it| it.status == TransactionStatus::Aborted));
 }
 

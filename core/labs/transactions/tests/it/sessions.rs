@@ -1,4 +1,9 @@
 //! Syntax, scheduling and view models of scripted sessions.
+//!
+//! In a scenario, `t1: read x` is a *step* of the database session `t1`, whereas the type `Session`
+//! is a whole simulation run. Steps and transactions are indexed from zero. The metric `total` is
+//! the sum of all committed rows, and `drift` is its difference from the expected sum, which
+//! reveals lost updates.
 
 use shardlab_base::Time;
 use shardlab_lab_transactions::Process;
@@ -169,6 +174,7 @@ fn blocked_session_queues_later_steps() {
     );
     let views = views(&session);
     let blocked_step = &views[0].steps[1];
+    // t2's write completes during step 2, t1's commit, which overtakes t2's queued commit.
     assert_eq!((blocked_step.blocked_by.len(), blocked_step.completed_at), (1, Some(2)));
     assert_eq!(views[0].rows[0].versions.last().and_then(|it| it.value), Some(3));
     assert!(views[0].transactions.iter().all(|it| it.status == TransactionStatus::Committed));
@@ -233,6 +239,8 @@ const BANK: &str = "end 2s\nnetwork latency 1ms\n\
     database pessimistic: read-committed, 20 rows = 100, 12 clients transfer for update\n\
     database unlocked: read-committed, 20 rows = 100, 12 clients transfer\n\
     nemesis crash pause lose slow, every 100ms..500ms, lasting 20ms..200ms, from 200ms, until 1500ms\n";
+
+/// A metric's final value, converted from millionths.
 
 fn metric_value(session: &Session, name: &str) -> i64 {
     let metrics = session.final_metrics();
@@ -325,6 +333,7 @@ fn conflicts_and_dependency_edges_identify_both_statements() {
         Some("its \"read x y\" conflicts with t1's \"write x = 0\" on x")
     );
     let edge = views[0].findings[0].edges.iter().find(|edge| edge.key == "y").expect("an edge");
+    // A witness is a step index and a value: step 0 reads y = 1, and step 3 writes y = 0.
     assert_eq!(explain::witnesses(&views[0], edge), Some([(0, Some(1)), (3, Some(0))]));
 }
 
@@ -338,6 +347,7 @@ fn view_shows_locks_and_watermark() {
         let locks: Vec<_> =
             db.locks.iter().map(|it| (&*it.session, &*it.target, it.granted)).collect();
         assert_eq!(locks, [("t3", "x", true), ("t4", "x", false)]);
+        // t1 has the oldest snapshot, and the first commit that it cannot see is at step 2.
         assert_eq!(db.watermark, Some(("t1".into(), 2)));
     }
 }
@@ -405,9 +415,11 @@ fn ycsb_workloads_have_expected_write_ratio_and_survive_a_crash() {
             "{letter} {:?}",
             session.verdicts()
         );
+        // Rows start at zero and each write adds one, so `total` counts the writes.
         let write_percent =
             100 * metric_value(&session, "total") / metric_value(&session, "commits");
         assert!(write_percent_range.contains(&write_percent), "{letter}: {write_percent} %");
+        // Only workloads D and E insert rows.
         assert_eq!(views(&session)[0].rows.len() > 30, matches!(letter, "d" | "e"));
     }
 }
@@ -477,6 +489,7 @@ fn row_count_and_skew_edits_change_contention() {
     );
     let commits =
         [(1, "0", 0), (200, "1.5", 1_500), (200, "0", 0)].map(|(rows, exponent_text, exponent)| {
+            // The first edit sets the number before `rows`, the second the one after `zipf`.
             session.rewrite(&Edit::Option { keyword: "database", option: "rows", value: rows });
             session.rewrite(&Edit::Amount {
                 keyword: "database",
@@ -504,6 +517,7 @@ fn anti_dependency_is_derived_from_wr_and_ww_edges() {
         .premises()
         .expect("an anti-dependency should have underlying edges")
         .map(|it| explain::witnesses(&db, &it));
+    // Step 0 writes y = 2, which step 2 reads (wr) and step 5 overwrites with 0 (ww).
     assert_eq!(steps, [Some([(0, Some(2)), (2, Some(2))]), Some([(0, Some(2)), (5, Some(0))])]);
 }
 
@@ -526,6 +540,7 @@ fn reads_explain_version_visibility() {
 
 #[test]
 fn stale_read_violates_strict_serializability() {
+    // Returns whether strict serializability holds, and the checker's explanation.
     let holds = |steps: &str| {
         let text = format!(
             "database serializable, x = 10\n{steps}t2: commit\nend 8s\nexpect serializable\nexpect strict-serializable\n"

@@ -1,4 +1,6 @@
 //! Swarm testing: a Raft cluster whose configuration and fault schedule are derived from a seed.
+//!
+//! Probabilities are in parts per million. A node that loses its disk takes a new replica ID.
 
 mod faults;
 
@@ -33,7 +35,9 @@ pub(crate) struct Outcome {
     /// More disks were lost than Raft tolerates.
     pub(crate) quorum_lost: bool,
     pub(crate) isolated_leaders: u32,
+    /// Faults injected while a snapshot was being transferred.
     pub(crate) interrupted_snapshots: u32,
+    /// Snapshot chunks that were duplicated and delayed.
     pub(crate) delayed_chunks: u32,
     pub(crate) recovery_crashes: u32,
     pub(crate) minority_outage_nodes: u32,
@@ -55,6 +59,7 @@ pub(crate) struct SwarmRun {
     /// A node whose disk reports syncs before they are durable, and which therefore must not crash.
     lying_disk: Option<NodeId>,
     lease: bool,
+    /// Faults may destroy more disks than Raft tolerates.
     unlimited_disk_loss: bool,
     full_disks: Vec<NodeId>,
     max_pause_ms: u64,
@@ -66,6 +71,7 @@ impl SwarmRun {
     pub(crate) fn new(seed: u64, bugs: Bugs) -> Self {
         let mut rng = Rng::derive(seed, 77);
         let voters = [3, 5, 7][rng.below(3) as usize];
+        // Spare nodes start outside the membership and may be added later.
         let spares = rng.below(3) as u32;
         let check_quorum = rng.bernoulli(700_000);
         let lease = check_quorum && rng.bernoulli(500_000);
@@ -352,6 +358,8 @@ impl SwarmRun {
         self.lacks_quorum_with_margin(down, 0)
     }
 
+    /// Whether any running node's voter set, enlarged by `margin` failed voters, lacks a majority
+    /// of available nodes with intact disks.
     fn lacks_quorum_with_margin(&self, unavailable: &[NodeId], margin: usize) -> bool {
         let is_intact = |node: NodeId, replica| {
             !unavailable.contains(&node)

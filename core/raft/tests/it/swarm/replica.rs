@@ -24,6 +24,7 @@ impl Payload for TestPayload {
         4
     }
     fn state_bytes(state: &Checksum) -> u64 {
+        // An arbitrary simulated size that grows with the log.
         100 + 10 * state.count
     }
     fn state_digest(state: &Checksum) -> u64 {
@@ -89,6 +90,7 @@ impl Machine for Replica {
     }
 
     fn step(&mut self, input: Input<Self>, ctx: &mut Context<'_, Self>) {
+        // A read is answered later, when `next_read` yields its result.
         let mut read = None;
         ctx.run_embedded(|ctx: &mut Context<'_, Node<TestPayload>>| match input {
             Input::Message { from, message } => self.node.receive(from, &message, ctx),
@@ -108,7 +110,8 @@ impl Machine for Replica {
                     }
                     Request::Read { lease } => {
                         read = Some(id);
-                        self.node.read(u64::from(id.0), u64::from(id.0), lease, ctx);
+                        let (read_id, client_token) = (u64::from(id.0), u64::from(id.0));
+                        self.node.read(read_id, client_token, lease, ctx);
                         Ok(Reply::Accepted)
                     }
                     Request::Members { voters, learners } => {

@@ -1,4 +1,8 @@
-//! Erased cluster specifications, built clusters and lab-specific commands.
+//! Type-erased cluster specifications, built clusters and lab-specific commands.
+//!
+//! A *lab* is one simulated system, such as Raft. `Typed<L, T>` tags a value with its lab `L`.
+//! `handle!` declares a wrapper that dereferences to the trait object; its `new::<L>` erases the
+//! type named after `for`, and its `get::<L>` recovers it.
 
 use super::{Config, Durable, DynEq, LabMetrics, Process, Request, Typed};
 use crate::lab::{
@@ -43,14 +47,18 @@ pub trait DynSpec: DynEq {
     fn accepts_command(&self, command: &LabCommand) -> bool;
     /// Whether the planted bug belongs to this lab.
     fn defines_bug(&self, bug: Bug) -> bool;
+    /// The reason why this cluster cannot run the command, if any.
     fn unsupported_command(&self, command: &LabCommand) -> Option<String>;
     fn unsupported_mode(&self, mode: &OperationMode) -> Option<String>;
+    /// Whether the command undoes earlier changes or makes one; `None` if it does neither.
+    /// `resolve` expands a name to node names.
     fn restores_initial_state(
         &self,
         command: &LabCommand,
         common: &CommonConfig,
         resolve: &dyn Fn(&str) -> Vec<String>,
     ) -> Option<bool>;
+    /// Checks limits shared with the scenario's other clusters of this lab.
     fn check(&self, reader: &mut Reader<'_, '_>, others: &[&Spec]) -> ParseResult<()>;
     fn clock_drift_warning(
         &self,
@@ -174,6 +182,7 @@ handle! {
 
 /// Object-safe forms of the lab hooks that read a built cluster's state.
 pub trait DynClusterState: Any + Debug + DynClone {
+    /// The node that holds the placement map or represents the cluster.
     fn coordinator(&self) -> NodeId;
     fn initial_replicas(&self, key: &Key) -> Owners;
     fn placement_view(
@@ -189,6 +198,7 @@ pub trait DynClusterState: Any + Debug + DynClone {
         cluster: usize,
         key: &str,
     ) -> Option<KeyLocation>;
+    /// The reason why a command's goal, such as a node having joined, is not reached yet.
     fn pending_reason(
         &self,
         world: &World<Process>,
@@ -275,9 +285,12 @@ impl DerefMut for LabCommand {
 pub trait DynCommand: DynEq + DynClone {
     /// The lab that defines the command.
     fn lab(&self) -> &'static LabInfo;
+    /// The client session that runs the command, such as `t1` in `t1: commit`.
     fn session(&self) -> Option<&str>;
     fn set_session(&mut self, session: &str);
+    /// Names that the command introduces, other than nodes.
     fn declared_objects(&self) -> Vec<&str>;
+    /// Node names in the arguments, and whether each must denote a single node.
     fn referenced_nodes(&self) -> (Vec<&str>, bool);
     /// Returns `None` for a node of another lab.
     fn command_request(

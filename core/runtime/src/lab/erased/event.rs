@@ -1,4 +1,8 @@
-//! Erased values that appear in a trace: messages, timers, requests and lab events.
+//! Type-erased values that appear in a trace: messages, timers, requests and lab events.
+//!
+//! A *lab* is one simulated system, such as Raft. `Typed<L, T>` tags a value with its lab `L`.
+//! `handle!` declares a wrapper that dereferences to the trait object; its `new::<L>` erases the
+//! type named after `for`, and its `get::<L>` recovers it.
 
 use super::{DynEq, Typed};
 use crate::client::{self, NodeEvent};
@@ -54,6 +58,7 @@ pub trait DynMessage: Any + Debug {
     fn text(&self, nodes: &NodeTable) -> String;
     /// Role in serving client reads.
     fn role(&self) -> MessageRole;
+    /// A copy with an injected alteration; `None` if the mutation does not apply to this message.
     fn mutated(&self, mutation: &MessageMutation) -> Option<Message>;
 }
 
@@ -282,7 +287,7 @@ impl TraceEvent {
         self.lab_event()?.leadership_change()
     }
 
-    /// The outcome of an attempt by one of the lab's own clients.
+    /// The outcome of an attempted operation, in labs that do not use the shared client.
     #[must_use]
     pub fn attempt_outcome(&self) -> Option<AttemptOutcome> {
         self.lab_event()?.attempt_outcome()

@@ -1,4 +1,4 @@
-//! Erased invariants and the monitors that check them.
+//! Type-erased invariants and the monitors that check them.
 
 use super::{LabMetrics, Process, TraceEvent, Typed};
 use crate::client::invariants::ClientInvariant;
@@ -17,6 +17,9 @@ use core::ops::DerefMut;
 use dyn_clone::DynClone;
 use shardlab_base::{NodeId, NodeTable};
 use shardlab_sim::{Event, SimEventKind, World};
+
+// `handle!` declares a wrapper around a trait object, with `get::<L>()` to downcast to the type
+// after `for`. `Typed<L, T>` holds a `T` in field 0, tagged with its lab `L`.
 
 handle! {
     /// The invariant checker state of one cluster.
@@ -75,6 +78,7 @@ impl<L: Lab> DynMonitor for Typed<L, L::Monitor> {
         if let Observation::Fault(fault) = observed {
             L::Spec::record_fault(metrics, &view, event.node, fault);
         }
+        // Network faults belong to no node.
         if event.node == NodeId::WORLD {
             return MonitorResult { violated: false, metrics_changed: true };
         }

@@ -1,4 +1,8 @@
-//! The erased state machine that the simulator runs, with its configuration and disk.
+//! The type-erased state machine that the simulator runs, with its configuration and disk.
+//!
+//! Each lab `L` (one kind of simulated system) has its own types, and erasing them lets several
+//! labs share a simulation. `Typed<L, T>` tags a value with its lab. `handle!` declares a wrapper
+//! around a trait object, whose `new::<L>` erases the type after `for` and `get::<L>` recovers it.
 
 use super::{ClusterMonitor, Message, Request, Timer, TraceEvent, Typed};
 use crate::client::Reply;
@@ -129,11 +133,16 @@ pub trait DynProcess: Any + Debug + DynClone {
     fn handle(&mut self, input: Input<Process>, ctx: &mut Context<'_, Process>);
     /// Node state for the inspector.
     fn state_fields(&self, nodes: &NodeTable) -> Vec<Field>;
+    /// Does part of an expensive request's work ahead of time, within `budget` and outside
+    /// simulated time. Returns true when done.
     fn prepare(&mut self, request: &Request, budget: &mut u64) -> bool;
+    /// Completed and total units of that work.
     fn prepare_progress(&self) -> Option<(usize, usize)>;
     fn leader_term(&self) -> Option<u32>;
     fn group_leader_term(&self, name: &str) -> Option<u32>;
+    /// Number of operations in a client's queue.
     fn queued_count(&self) -> u64;
+    /// Short status labels to draw at the node.
     fn badges(&self) -> Vec<String>;
 }
 
@@ -189,6 +198,7 @@ pub trait DynConfig: Any + Debug {
     fn new_monitor(&self) -> ClusterMonitor;
     /// Summary of the node's disk.
     fn describe_disk(&self, durable: &Durable) -> Option<String>;
+    /// Initial key-value items carried by the configuration.
     fn preloaded(&self) -> Option<Vec<Item>>;
     fn admin_request(&self, command: &AdminCommand) -> Option<Request>;
 }

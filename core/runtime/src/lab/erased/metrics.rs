@@ -1,4 +1,7 @@
-//! Erased lab-specific metrics.
+//! Type-erased metrics, so that the runtime can hold the metrics of any lab behind one type.
+//!
+//! `Typed<L, T>` wraps a value of lab `L`. `handle!` declares a newtype around the trait object,
+//! with a constructor, a downcast and `Deref`.
 
 use super::{Message, TraceEvent, Typed};
 use crate::client::metrics::CompletedOp;
@@ -44,8 +47,11 @@ pub trait DynMetrics: Any + Debug + DynClone {
     fn record_processing(&mut self, message: &Message, elapsed: Duration, at: Time);
     fn alerts(&self, now: Time) -> Vec<Alert>;
     fn node_metric(&self, metric: &str, node: NodeId) -> Option<Number>;
+    /// A metric of a named object other than a simulated node, such as a SQL session.
     fn object_metric(&self, metric: &str, name: &str) -> Option<Number>;
+    /// The reason why the metric has no samples, if it has none.
     fn vacuous_reason(&self, metric: &str) -> Option<&'static str>;
+    /// Sequence number of the trace event that best explains the metric.
     fn evidence(&self, metric: &str, common: &CommonMetrics) -> Option<u32>;
 }
 

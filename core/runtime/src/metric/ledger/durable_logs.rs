@@ -16,7 +16,8 @@ pub(super) struct DurableLogs {
     versions: BTreeMap<u64, u32>,
 }
 
-/// Preloaded keys belong to each node's configuration, so disk loss does not affect them.
+/// The version of keys loaded before the run. A node boots with these keys rather than reading them
+/// from its log, so disk loss does not affect them.
 const PRELOADED_VERSION: u64 = 1;
 
 impl DurableLogs {

@@ -1,4 +1,4 @@
-//! Per-key state of the replica ledger.
+//! Per-key state of the replica ledger, which records the nodes that store each key.
 
 use shardlab_base::{NodeId, Time};
 use shardlab_storage::{Item, Key, Keyed, Version};
@@ -47,6 +47,8 @@ impl Keyed for LedgerEntry {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct KeyStatus {
     pub(super) is_live: bool,
+    /// No replica or hint has the acknowledged version or a newer one.
     pub(super) lost: bool,
+    /// No running replica has the acknowledged version or a newer one.
     pub(super) unavailable: bool,
 }

@@ -1,4 +1,5 @@
-//! Queries on the replica ledger.
+//! Queries on the replica ledger, which records the nodes that hold each version of each key and
+//! the versions that were acknowledged. `Version(0)` means that no write was acknowledged.
 
 use super::entry::LedgerEntry;
 use super::{LatestAck, NodeUsage, ReplicaLedger, TransferStats};
@@ -77,6 +78,8 @@ impl ReplicaLedger {
     #[must_use]
     pub fn under_replicated(&self, replicas: usize) -> u64 {
         if let Some(logs) = &self.logs {
+            // In a log-replicated store, versions are log indexes. Find the highest index that at
+            // least `replicas` nodes have stored.
             let mut last_indexes: Vec<u64> = logs.last_index.values().copied().collect();
             last_indexes.sort_by(|a, b| b.cmp(a));
             let replicated_index = replicas

@@ -1,4 +1,7 @@
 //! Generates a fault schedule: faults and their recoveries, within the cluster's fault tolerance.
+//!
+//! The schedule is the expansion of a `nemesis` statement into scenario commands. `NEMESIS_FAULTS`
+//! describes each fault keyword; `targets` describes the cluster's nodes and what it tolerates.
 
 use super::targets::NemesisTargets;
 use super::{MAX_FAULTS, MIX, NemesisSpec};
@@ -17,7 +20,7 @@ const MIN_FAULT_INTERVAL: Duration = Duration::millis(1);
 /// When the faults scheduled so far on one node end.
 #[derive(Clone, Copy, Debug, Default)]
 struct NodeFaults {
-    /// Crashed or paused.
+    /// The node is crashed or paused, or its disk is full or lies about fsync.
     down_until: Time,
     disk_lost_until: Time,
     /// The disk may hold acknowledged writes that are not durable.
@@ -29,7 +32,9 @@ struct FaultSchedule {
     commands: Vec<(Time, u32, String)>,
     nodes: Vec<NodeFaults>,
     partitioned_until: Time,
+    /// End of message loss, duplication or reordering.
     link_fault_until: Time,
+    /// End of message loss alone.
     lossy_until: Time,
     /// Nodes that have joined and not left.
     added_nodes: Vec<String>,
@@ -65,6 +70,7 @@ impl FaultSchedule {
         }
         let lost =
             (0..).zip(&self.nodes).filter(|(other, node)| *other != node_index && is_lost(node));
+        // If faults can change the membership, only a minority of the smallest one may be lost.
         let tolerated = match targets.supports("members") {
             true => targets.tolerated_disk_losses.min(self.min_members.saturating_sub(1) / 2),
             false => targets.tolerated_disk_losses,
@@ -122,6 +128,7 @@ pub(super) fn generate_schedule(
         }
         at += random_duration(&mut rng, spec.interval).max(MIN_FAULT_INTERVAL);
     }
+    // Restore the original membership at the end.
     if faults.contains(&"members") {
         schedule.push(spec.until, format!("members {}", nodes.join(" ")));
     }
@@ -223,6 +230,7 @@ fn add_fault(
                 [format!("pause {node}"), format!("resume {node}")],
             );
         }
+        // A crash in which each in-flight write is lost, completed or torn.
         "tear" if may_crash => {
             schedule.push(at, format!("tear {node}"));
             schedule.add_outage(
@@ -260,6 +268,7 @@ fn add_fault(
             );
             schedule.mark_disk_lost(targets, node_index, end);
         }
+        // The disk acknowledges writes `lag` before they are durable.
         "lie" if may_crash && schedule.tolerates_disk_loss(targets, node_index, at) => {
             let lag = random_duration(rng, (Duration::millis(1), Duration::millis(200)));
             schedule.push(at, format!("disk {node} lie {}", format_time(Time(lag.0))));
@@ -309,6 +318,7 @@ fn add_fault(
             schedule.push(at, format!("slow {node} {}x", rng.between(5, 50)));
             schedule.push(end, format!("slow {node} 1x"));
         }
+        // Delivers a delayed duplicate of one message.
         "replay" if nodes.len() > 1 => {
             let other = (node_index as u64 + rng.between(1, nodes.len() as u64 - 1)) as usize;
             let to = &nodes[other % nodes.len()];

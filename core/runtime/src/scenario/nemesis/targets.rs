@@ -1,4 +1,7 @@
-//! The nodes that a nemesis targets, and their fault tolerance.
+//! The nodes that a nemesis (a random fault generator) targets, and their fault tolerance.
+//!
+//! Only *active* clusters count: those that hold keys, have a built-in workload or elect a leader.
+//! The fault keyword `MIX` stands for a random subset of all fault kinds.
 
 use super::{MIX, NemesisSpec};
 use crate::client::OpKind;
@@ -23,7 +26,7 @@ pub(super) struct NemesisTargets {
     pub(super) skips_down_replicas: bool,
     pub(super) uses_wall_clock: bool,
     pub(super) may_crash: bool,
-    /// Initial capacity of each node's disk, in bytes.
+    /// Initial capacity of each node's disk, in bytes; `None` if unlimited.
     pub(super) disk_sizes: Vec<Option<u64>>,
 }
 
@@ -84,6 +87,8 @@ impl NemesisTargets {
     }
 }
 
+/// Whether the scenario deletes keys or moves data, either of which can make a cluster depend on
+/// its wall clock.
 fn activity(scenario: &Scenario) -> ScenarioActivity {
     let mut activity = ScenarioActivity::default();
     for statement in &scenario.statements {
@@ -93,7 +98,7 @@ fn activity(scenario: &Scenario) -> ScenarioActivity {
                 activity.deletes |= ops.iter().any(|op| op.kind == OpKind::Delete);
             }
             Command::Traffic(traffic) => {
-                // The mix is in parts per million, and its remainder is deletes.
+                // The operation shares are in parts per million, and the remainder is deletes.
                 activity.deletes |= traffic.gets
                     + traffic.puts
                     + traffic.appends
@@ -127,10 +132,11 @@ fn may_crash(scenario: &Scenario) -> bool {
     let nemeses: Vec<(u32, &NemesisSpec)> = nemeses.collect();
     let faults = || nemeses.iter().flat_map(|(_, spec)| &spec.faults);
     let crashes_explicitly = |statement: &Statement| match &statement.command {
-        // Generated statements depend on the seed.
+        // Skip statements that a nemesis generated. They share its line and depend on the seed.
         _ if nemeses.iter().any(|(line, _)| *line == statement.line) => false,
         Command::Crash(_) | Command::Restart(_) | Command::Wipe(_) => true,
         Command::Disk(_, change) => {
+            // A write error or a full disk halts the node.
             change.failure_rate.is_some_and(|rate| rate > 0) || change.size.flatten().is_some()
         }
         _ => false,
@@ -139,6 +145,9 @@ fn may_crash(scenario: &Scenario) -> bool {
         || scenario.statements.iter().any(crashes_explicitly)
 }
 
+/// `tear` tears pending writes, `full` fills a disk, and `blackout` crashes all nodes.
 const CRASHING_FAULTS: [&str; 7] = ["crash", "tear", "full", "wipe", "corrupt", "blackout", MIX];
 
+/// Faults that only some kinds of cluster support: leadership transfers, membership changes, and
+/// forced snapshots and elections.
 const LAB_SPECIFIC_FAULTS: [&str; 4] = ["transfer", "members", "snapshot", "campaign"];

@@ -1,4 +1,4 @@
-//! Warns about nemesis faults that have no effect under any seed.
+//! Warns about faults of the nemesis (random fault injector) that have no effect under any seed.
 
 use super::targets::NemesisTargets;
 use super::{MIX, NemesisSpec};
@@ -8,7 +8,7 @@ use alloc::format;
 use alloc::vec::Vec;
 use shardlab_base::text::{Diagnostic, Line};
 
-/// Faults that expand to unsupported commands are reported by `check` instead.
+/// Faults that the cluster does not support are reported by `scenario::check` instead.
 pub(in crate::scenario) fn check_faults(
     scenario: &Scenario,
     lines: &[Line<'_>],
@@ -48,6 +48,8 @@ impl NemesisTargets {
     fn no_effect_reason(&self, spec: &NemesisSpec, fault: &str) -> Option<&'static str> {
         let is_single_node = self.nodes.len() == 1;
         let includes = |fault: &str| spec.faults.contains(&fault);
+        // `jump` steps the wall clock, `lie` makes fsync return early, `transfer` moves leadership,
+        // and `members` changes the membership. `MIX` enables a random subset of all faults.
         match fault {
             "skew" | "jump" if !self.uses_wall_clock => Some(
                 "no node depends on its wall clock; timeouts and leases use the monotonic \

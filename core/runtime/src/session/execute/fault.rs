@@ -7,8 +7,8 @@ use crate::scenario::Command;
 use alloc::string::String;
 use shardlab_base::NodeId;
 
-/// Applies `command` to the named nodes. Without names, `disk` targets all nodes and `node` all
-/// data nodes.
+/// Applies `command` to the named nodes. Without names, `Command::Disk` (disk settings) targets all
+/// nodes, and `Command::Node` (processing costs) all nodes that store data.
 pub(super) fn inject(
     run: &mut Run,
     resolver: &NameResolver<'_>,
@@ -37,6 +37,7 @@ pub(super) fn inject(
         Command::Node(_, change) => run.world.set_costs(node, *change, out),
         _ => {}
     });
+    // Remember the skew and drift for nodes that join later under one of these names.
     match command {
         Command::Skew { offset_micros: offset, .. } => {
             run.record_clock_override(names, *offset, None)

@@ -14,6 +14,7 @@ pub(super) fn apply(
     command: &Command,
     out: EventBuffer<'_>,
 ) {
+    // A side without names stands for all nodes that are not on the other side.
     let side = |run: &Run, names: &[String], other: &[String]| match names.is_empty() {
         false => NodeSelector::Only(resolver.nodes(run, names)),
         true => NodeSelector::AllExcept(resolver.nodes(run, other)),
@@ -43,22 +44,23 @@ pub(super) fn apply(
                 run.world.name_rule(side_names(to, from), side_names(from, to));
             }
         }
+        // `number` is the one-based position of an in-flight message on the link, by arrival time.
         Command::Intercept { from, to, number, action } => {
             for from in resolver.node(run, from) {
                 for to in resolver.node(run, to) {
-                    let number = number.saturating_sub(1) as usize;
-                    run.world.inject_message_fault(from, to, number, *action, out);
+                    let index = number.saturating_sub(1) as usize;
+                    run.world.inject_message_fault(from, to, index, *action, out);
                 }
             }
         }
         Command::Mutate { from, to, number, mutation } => {
             for from in resolver.node(run, from) {
                 for to in resolver.node(run, to) {
-                    let number = number.saturating_sub(1) as usize;
+                    let index = number.saturating_sub(1) as usize;
                     run.world.mutate_message(
                         from,
                         to,
-                        number,
+                        index,
                         |message| message.mutated(mutation),
                         out,
                     );
@@ -69,7 +71,8 @@ pub(super) fn apply(
     }
 }
 
-/// The names that define a side, kept so that they also match nodes that join later.
+/// The names that a side includes or, if it has none, those that it excludes. The network keeps
+/// them so that they also match nodes that join later.
 fn side_names<'n>(side: &'n [String], other: &'n [String]) -> &'n [String] {
     if side.is_empty() { other } else { side }
 }

@@ -27,10 +27,10 @@ struct HistoryBuilder {
     clients: BTreeMap<NodeId, u32>,
     /// Row limit and invocation event of each pending scan.
     pending_scans: BTreeMap<(NodeId, u32), (u16, u32)>,
-    /// All loaded or written keys, tracked only if the run has scans. Written keys map to a
-    /// tombstone.
+    /// All loaded or written keys, tracked only if the run has scans. A loaded key maps to its
+    /// initial value. A written key maps to a tombstone, which never equals a scanned value.
     keys: CowMap<Item>,
-    /// Number of historical reads excluded from the history.
+    /// Number of historical reads (reads at a past timestamp) excluded from the history.
     historical_reads: u64,
 }
 
@@ -176,26 +176,28 @@ impl HistoryBuilder {
         input: Input,
         seq: u32,
     ) {
+        let (node, _) = step;
         let previous =
             (self.last_step == Some(step)).then(|| self.history.operations.pop()).flatten();
         self.record_initial_write(key);
         let op_index = self.history.operations.len() as u32;
         let batch_index = match previous {
-            Some(operation) => self.extend_batch(step.0, op, operation, (key, input)),
+            Some(operation) => self.extend_batch(node, op, operation, (key, input)),
             None => {
-                let client = self.client(step.0, name);
+                let client = self.client(node, name);
                 self.push(client, key, input, seq);
                 0
             }
         };
         self.last_step = Some(step);
-        self.pending.insert((step.0, op), (op_index, batch_index));
+        self.pending.insert((node, op), (op_index, batch_index));
     }
 
     /// On first access to a preloaded key, records its value as a write that completed at load
     /// time.
     fn record_initial_write(&mut self, key: Symbol) {
         if let Some((value, load_seq)) = self.loaded.remove(&key) {
+            // The loader is not a real node, so it uses the simulator's own ID.
             let client = self.client(NodeId::WORLD, LOADER);
             self.push(client, key, Input::Put(value), load_seq);
             self.complete_last(Output::Done, load_seq);
@@ -210,6 +212,7 @@ impl HistoryBuilder {
     /// Records a scan as one read per covered key, present or not. Unwritten keys found with their
     /// initial value fit any linearization and are omitted, except for the start key.
     fn record_scan(&mut self, scan_id: (NodeId, u32), name: &str, rows: &ScanRows, seq: u32) {
+        let (node, _) = scan_id;
         let Some((limit, invoked_seq)) = self.pending_scans.remove(&scan_id) else { return };
         for item in &rows.items {
             if self.keys.get(&item.key).is_none() {
@@ -228,7 +231,7 @@ impl HistoryBuilder {
             let found = rows.get(&key).map_or(ABSENT, |item| self.intern_value(&item.value));
             let key = self.history.symbols.intern(key.text());
             self.record_initial_write(key);
-            let client = self.client(scan_id.0, name);
+            let client = self.client(node, name);
             self.push(client, key, Input::Get, invoked_seq);
             self.complete_last(Output::Found(found), seq);
         }
@@ -256,8 +259,8 @@ impl HistoryBuilder {
         // An initial write may have been inserted ahead of the batch, shifting its index.
         let op_index = self.history.operations.len() as u32;
         for earlier_op in op.saturating_sub(count)..op {
-            if let Some(pending) = self.pending.get_mut(&(node, earlier_op)) {
-                pending.0 = op_index;
+            if let Some((pending_index, _)) = self.pending.get_mut(&(node, earlier_op)) {
+                *pending_index = op_index;
             }
         }
         self.history.operations.push(operation);

@@ -1,4 +1,6 @@
 //! Checks an uploaded history file incrementally, so that the UI can show progress.
+//!
+//! The UI draws each operation as a bar from its invocation to its return.
 
 use super::view_model::{self, OperationHistoryView};
 use alloc::format;
@@ -12,10 +14,11 @@ use shardlab_check::{Budget, LinearizabilityChecker};
 #[derive(Clone, Debug)]
 pub struct HistoryFileCheck {
     checker: LinearizabilityChecker,
-    /// The result for a transactional history, in which case `checker` only supplies the bars.
+    /// The result for a transactional history, in which case `checker` only holds the operations.
     isolation: Option<IsolationReport>,
 }
 
+/// Two billion operation visits and 96 MiB of 32-bit words.
 const BUDGET: Budget = Budget { work: 2_000_000_000, max_memory_words: 24 << 20 };
 
 pub fn format_names() -> impl Iterator<Item = &'static str> {
@@ -24,12 +27,13 @@ pub fn format_names() -> impl Iterator<Item = &'static str> {
 
 /// Uses the list-append model if any transaction appends, and the register model otherwise.
 fn check_transactions(bytes: &[u8]) -> Result<IsolationReport, (u32, String)> {
+    // Looks for the operation's name in JSON or EDN syntax.
     let has_appends = bytes.windows(7).any(|window| matches!(window, b"\"append" | b":append"));
     let history = reader::transactions(bytes, has_appends).map_err(|it| (it.line, it.message))?;
     Ok(isolation::check(&history))
 }
 
-/// Returns `(verdict, holds, reason)`.
+/// Returns the verdict, whether the history passes (`None` if undecided) and an explanation.
 fn summarize(report: &IsolationReport) -> (String, Option<bool>, String) {
     let (verdict, holds, reason) = match report.anomalies.is_empty() {
         true if report.hit_work_limit => {
@@ -40,8 +44,9 @@ fn summarize(report: &IsolationReport) -> (String, Option<bool>, String) {
         false => {
             let descriptions =
                 report.anomalies.iter().map(|it| format!("{}: {}. ", it.name, it.description));
+            let (weakest_violated, _) = report.violated_levels();
             return (
-                format!("not {}", report.violated_levels().0.join(", not ")),
+                format!("not {}", weakest_violated.join(", not ")),
                 Some(false),
                 descriptions.collect(),
             );
@@ -75,6 +80,7 @@ impl HistoryFileCheck {
             true => LinearizabilityChecker::unchecked(history),
             false => LinearizabilityChecker::new(history.clone(), format.model(), BUDGET).map_err(
                 |unsupported| {
+                    // The error holds the operation's index; `call_ref` is its invocation's line.
                     let line = history.operations[unsupported.0 as usize].call_ref;
                     (line, String::from("operation is not supported by this format's data model"))
                 },
@@ -84,7 +90,7 @@ impl HistoryFileCheck {
         Ok(Self { checker, isolation })
     }
 
-    /// Spends about `work` units. Returns true when done.
+    /// Visits about `work` operations. Returns true when done.
     pub fn advance(&mut self, work: u64) -> bool {
         self.checker.advance(work)
     }

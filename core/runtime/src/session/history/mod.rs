@@ -1,8 +1,8 @@
 //! Linearizability checking of each cluster's client history.
 //!
-//! The check runs at most once, after the run ends, and only if an expectation or the UI requests
-//! it. Work is bounded; an exhausted budget gives an unknown result, which does not count as a
-//! pass.
+//! The check runs at most once, after the run ends, and only if an expectation (a scenario's
+//! `expect` line) or the UI requests it. Work is bounded; an exhausted budget gives an unknown
+//! result, which does not count as a pass.
 
 mod extract;
 pub mod file_check;
@@ -36,7 +36,7 @@ pub struct CheckedHistory {
     checker: LinearizabilityChecker,
     /// Whether any client in the run issued a scan.
     has_scans: bool,
-    /// Number of historical reads excluded from the history.
+    /// Number of reads at past timestamps, which are excluded from the history.
     historical_reads: u64,
 }
 
@@ -87,9 +87,10 @@ impl HistoryChecker {
         }
         for history in &mut self.checked {
             while !history.checker.is_done() {
-                let before = history.checker.search_cost().0;
+                let (work_before, _) = history.checker.search_cost();
                 history.checker.advance(work.max(1));
-                work = work.saturating_sub(history.checker.search_cost().0 - before);
+                let (work_after, _) = history.checker.search_cost();
+                work = work.saturating_sub(work_after - work_before);
                 if work == 0 {
                     return None;
                 }
@@ -97,6 +98,12 @@ impl HistoryChecker {
         }
         Some(core::mem::take(&mut self.checked))
     }
+}
+
+/// Whether this is a synthetic write of a key's initial value. Only those last exactly one tick of
+/// the history's logical clock.
+fn is_initial_write(operation: &Operation) -> bool {
+    operation.return_time == operation.call_time + 1
 }
 
 impl CheckedHistory {
@@ -112,11 +119,11 @@ impl CheckedHistory {
 
     /// Whether any client got a response. Otherwise the history is vacuously linearizable.
     fn is_tested(&self) -> bool {
-        // Only initial writes last exactly one tick.
-        let is_client_op = |it: &&Operation| it.return_time != it.call_time + 1;
-        self.history().operations.iter().filter(is_client_op).any(|it| it.return_time != OPEN)
+        let has_returned = |it: &Operation| it.return_time != OPEN;
+        self.history().operations.iter().any(|it| !is_initial_write(it) && has_returned(it))
     }
 
+    /// `None` if the budget ran out. A history without responses counts as not holding.
     fn holds(&self) -> Option<bool> {
         let holds = view_model::holds(self.checker.verdict());
         holds.map(|holds| holds && self.is_tested())
@@ -167,9 +174,7 @@ impl CheckedHistory {
 
     /// Counts operations as the metrics do: one per key of a batch, excluding initial writes.
     fn operation_count(&self) -> u64 {
-        // Only initial writes last exactly one tick.
-        let client_ops =
-            self.history().operations.iter().filter(|it| it.return_time != it.call_time + 1);
+        let client_ops = self.history().operations.iter().filter(|it| !is_initial_write(it));
         let keys = client_ops.map(|operation| match operation.input {
             Input::Batch { len: keys, .. } => u64::from(keys),
             _ => 1,
@@ -268,7 +273,8 @@ pub fn verdict(
     verdict
 }
 
-/// The counterexample's events: the offending response first, then the rest in trace order.
+/// Sequence numbers of the counterexample's trace events, which `call_ref` and `return_ref` hold:
+/// the offending response first, then the rest in trace order.
 fn evidence(history: &History, violation: &Violation) -> Vec<u32> {
     let operation = |index: u32| &history.operations[index as usize];
     let culprit = operation(violation.culprit);

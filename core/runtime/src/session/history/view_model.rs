@@ -1,5 +1,8 @@
 //! View model of a checked history: one bar per operation, with the linearization or
 //! counterexample.
+//!
+//! The checker splits a history into independent *partitions*: single keys, or groups of keys
+//! linked by multi-key operations (batches).
 
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -47,9 +50,9 @@ pub struct HistoryBarView {
     pub from: u64,
     /// Return time; `None` if the operation never returned.
     pub to: Option<u64>,
-    /// Event or line number of the invocation.
+    /// The invocation's trace event number or, for an imported history, its line number.
     pub call_ref: u32,
-    /// Event or line number of the return.
+    /// Like `call_ref`, for the return.
     pub return_ref: u32,
     /// One-based position in the linearization.
     pub linearization_index: Option<u32>,
@@ -86,6 +89,7 @@ pub fn history_view(
         let in_partition = |it: &Violation| checker.partitions()[index].keys.contains(&it.keys[0]);
         violation.is_some_and(in_partition)
     };
+    // The violated partition comes first, then the others by descending operation count.
     partitions
         .sort_by(|a, b| (!is_violated(*a), size(*b), *a).cmp(&(!is_violated(*b), size(*a), *b)));
     let key_label = |index: usize| history.format_keys(&checker.partitions()[index].keys);
@@ -166,6 +170,7 @@ fn states(history: &History, keys: &[Symbol], order: &[u32]) -> Vec<String> {
         let operation = history.operations[*index as usize];
         // An operation that returned after the violation was linearized with an unknown output.
         let open = Operation { output: Output::Unknown, ..operation };
+        // `KvEntry` is the sequential model of one key; `apply` fails if the output is illegal.
         let next = model::apply(&KvEntry, history, &values, &operation);
         values = next.or_else(|| model::apply(&KvEntry, history, &values, &open)).unwrap_or(values);
         let format_value = |key: Symbol| match values.get(&key) {

@@ -1,4 +1,8 @@
 //! Explains a linearizability violation in one sentence.
+//!
+//! The culprit is the operation whose response first makes the history non-linearizable, and the
+//! counterexample is a small non-linearizable set of operations that includes it. Both are indexes
+//! into `History::operations`. An operation's `return_ref` is the trace event of its response.
 
 use super::extract::LOADER;
 use crate::lab::Process;
@@ -126,7 +130,7 @@ fn describe_multi_key(history: &History, violation: &Violation, trace: &Trace<Pr
     let after = last.map_or_else(String::new, |last| {
         format!(" after {} had completed at {}", describe(last), time_of(last))
     });
-    // The last batch is the partially observed one.
+    // Blame the latest batch that the sentence has not mentioned yet, or else the culprit.
     let is_batch = |index: &u32| operation(*index).is_batch() && violation.keys.len() > 1;
     let batch = others().rfind(|index| Some(*index) != last && is_batch(index));
     let batch = batch.or(Some(culprit).filter(is_batch));

@@ -1,4 +1,7 @@
 //! The properties that a shrunk scenario must preserve to count as the same failure.
+//!
+//! An expectation is an `expect` line of the scenario, and a verdict is its result. Results come
+//! from the timeline's frontier, the furthest state simulated.
 
 use crate::scenario::Assertion;
 use crate::session::run::Run;
@@ -10,8 +13,9 @@ use shardlab_sim::{Fault, PowerState, SimEventKind};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct FailureSignature {
+    /// Whether the verdict was measured or arose otherwise, for example from an unknown metric.
     basis: VerdictBasis,
-    /// Number of evidence events, capped at two. Must not decrease.
+    /// Number of trace events that support the verdict, capped at two. Must not decrease.
     evidence_count: usize,
     /// Whether the expectation concerns client operations and some completed.
     has_operations: bool,
@@ -19,6 +23,7 @@ pub(super) struct FailureSignature {
     is_zero: Option<bool>,
     /// Distinguishes transient from permanent violations.
     holds_at_end: Option<bool>,
+    /// For an invariant that combines several others, the names of the violated ones.
     violated_conjuncts: Vec<&'static str>,
     /// The worst outage of the run. Must not increase.
     outage: OutageSeverity,
@@ -46,7 +51,9 @@ pub(super) enum OutageSeverity {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum ExpectationStatus {
     Held,
+    /// The run never exercised the expectation.
     Untested,
+    /// The run was cut short, or the checker exhausted its budget.
     Undecided,
     Failed,
 }
@@ -74,7 +81,7 @@ impl ExpectationStatus {
 }
 
 impl FailureSignature {
-    /// The signature of the failed expectation `number` in a finished run.
+    /// The signature of the failed expectation at `number` in a finished run.
     pub(super) fn new(
         session: &Session,
         verdicts: &[Verdict],

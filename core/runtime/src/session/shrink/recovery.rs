@@ -4,6 +4,8 @@
 //! The shrinker removes a recovery exactly when it removes all of its faults. Removing only the
 //! recovery would make a transient fault permanent; removing only the crash would turn `restart n3`
 //! into a power cycle.
+//!
+//! The shrinker minimizes a failing scenario by deleting its statements.
 
 use crate::scenario::{ClusterSpec, Command, Scenario, Statement, TargetedCommand, When};
 use crate::session::build::apply_disk_change;
@@ -36,8 +38,11 @@ enum FaultKind {
 /// A fault kind and the affected node or link; `None` means all.
 type FaultTarget = (FaultKind, Option<String>);
 
-/// A target, and whether the statement recovers it (true) or breaks it (false).
+/// A target, and whether the statement `RECOVERS` or `BREAKS` it.
 type Effect = (FaultTarget, bool);
+
+const RECOVERS: bool = true;
+const BREAKS: bool = false;
 
 /// Each recovery statement's line, with the lines of the faults it undoes.
 pub fn recoveries(scenario: &Scenario) -> Vec<(u32, Vec<u32>)> {
@@ -112,8 +117,9 @@ fn recovered_lines<'a>(
 
 /// Whether the recovery undoes the whole fault.
 fn covers(recovery: &FaultTarget, faulted: &FaultTarget) -> bool {
-    recovery.0 == faulted.0
-        && match (&recovery.1, &faulted.1) {
+    let ((recovered_kind, recovered_name), (fault_kind, faulted_name)) = (recovery, faulted);
+    recovered_kind == fault_kind
+        && match (recovered_name, faulted_name) {
             (None, _) => true,
             (Some(_), None) => false,
             (Some(one), Some(other)) => may_alias(one, other),
@@ -122,7 +128,8 @@ fn covers(recovery: &FaultTarget, faulted: &FaultTarget) -> bool {
 
 /// Whether the recovery undoes at least part of the fault.
 fn overlaps(recovery: &FaultTarget, faulted: &FaultTarget) -> bool {
-    recovery.0 == faulted.0 && faulted.1.is_none() || covers(recovery, faulted)
+    let ((recovered_kind, _), (fault_kind, faulted_name)) = (recovery, faulted);
+    recovered_kind == fault_kind && faulted_name.is_none() || covers(recovery, faulted)
 }
 
 /// Whether two names can denote the same node, such as `n1` and `a.n1`.
@@ -148,17 +155,17 @@ fn effects(
     };
     match command {
         Command::Crash(names) | Command::Wipe(names) | Command::Corrupt(names) => {
-            node_effects(FaultKind::Power, names, false)
+            node_effects(FaultKind::Power, names, BREAKS)
         }
-        Command::Pause(names) => node_effects(FaultKind::Pause, names, false),
-        Command::Resume(names) => node_effects(FaultKind::Pause, names, true),
+        Command::Pause(names) => node_effects(FaultKind::Pause, names, BREAKS),
+        Command::Resume(names) => node_effects(FaultKind::Pause, names, RECOVERS),
         Command::Restart(names) => {
-            let mut all = node_effects(FaultKind::Power, names, true);
-            all.extend(node_effects(FaultKind::Pause, names, true));
+            let mut all = node_effects(FaultKind::Power, names, RECOVERS);
+            all.extend(node_effects(FaultKind::Pause, names, RECOVERS));
             all
         }
-        Command::Partition { .. } => Vec::from([((FaultKind::Partition, None), false)]),
-        Command::Heal => Vec::from([((FaultKind::Partition, None), true)]),
+        Command::Partition { .. } => Vec::from([((FaultKind::Partition, None), BREAKS)]),
+        Command::Heal => Vec::from([((FaultKind::Partition, None), RECOVERS)]),
         Command::Link { from, to, bidirectional: is_bidirectional, change } => {
             let side = |names: &[String]| {
                 let mut names = nodes(names);
@@ -183,6 +190,7 @@ fn effects(
                     change.apply(&mut base);
                 }
             }
+            // A change is a recovery if it restores the scenario's initial value or the default.
             let settings = [
                 change.latency.map(|it| it == base.latency || it == default.latency),
                 change.bandwidth.map(|it| it == base.bandwidth || it == 0),
@@ -220,7 +228,7 @@ fn effects(
             let [.., restores_capacity, restores_failure_rate] = settings;
             if restores_capacity == Some(false) || restores_failure_rate == Some(false) {
                 let stopped = targets_or_all(nodes(names)).into_iter();
-                all.extend(stopped.map(|name| ((FaultKind::Power, name), false)));
+                all.extend(stopped.map(|name| ((FaultKind::Power, name), BREAKS)));
             }
             all
         }
@@ -286,9 +294,9 @@ fn effects(
                 )]),
             }
         }
-        Command::Leave(names) => node_effects(FaultKind::Membership, names, false),
+        Command::Leave(names) => node_effects(FaultKind::Membership, names, BREAKS),
         Command::Join { nodes: names, .. } | Command::AddLearner(names) => {
-            node_effects(FaultKind::Membership, names, true)
+            node_effects(FaultKind::Membership, names, RECOVERS)
         }
         Command::Tear(_)
         | Command::Intercept { .. }

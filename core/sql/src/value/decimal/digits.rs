@@ -70,6 +70,7 @@ pub(super) fn sum(left: &[u32], right: &[u32]) -> Digits {
     trimmed(result)
 }
 
+/// Subtracts `right`, which must not exceed `minuend`.
 pub(super) fn difference(minuend: &[u32], right: &[u32]) -> Digits {
     let mut remainder = minuend.to_vec();
     let mut borrow = 0;

@@ -1,4 +1,7 @@
 //! Decimal division and remainder.
+//!
+//! `Decimal::Short` has an `i64` mantissa. `digits()` gives any mantissa's magnitude as
+//! little-endian limbs of nine decimal digits.
 
 use super::{Decimal, digits, pow10};
 use crate::error::SqlResult;
@@ -7,7 +10,8 @@ use crate::limits;
 const MIN_SIGNIFICANT_DIGITS: i64 = 16;
 
 impl Decimal {
-    /// The leading digit and its weight in PostgreSQL's base 10,000.
+    /// The leading group of four decimal digits and its weight (its power of 10,000). PostgreSQL
+    /// stores numerics in such groups and derives a quotient's scale from them.
     fn leading_group(&self) -> (u64, i64) {
         let digits = self.digits();
         let Some((highest, rest)) = digits.split_last() else { return (0, 0) };
@@ -66,6 +70,7 @@ impl Decimal {
             return Self::new(dividend % other, scale);
         }
         let (dividend, divisor, scale) = self.align_digits(other);
-        Self::from_digits(self.is_negative(), digits::div_rem(&dividend, &divisor).1, scale)
+        let (_, remainder) = digits::div_rem(&dividend, &divisor);
+        Self::from_digits(self.is_negative(), remainder, scale)
     }
 }

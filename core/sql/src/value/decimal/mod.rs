@@ -33,6 +33,7 @@ pub enum Decimal {
 #[derive(Debug)]
 pub struct BigDecimal {
     negative: bool,
+    /// The mantissa's magnitude, as little-endian limbs in base 10^9.
     digits: Digits,
     scale: u16,
 }

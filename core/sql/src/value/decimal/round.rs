@@ -1,4 +1,7 @@
 //! Decimal rounding.
+//!
+//! `Decimal::Short` has an `i64` mantissa. `digits()` gives any mantissa's magnitude as
+//! little-endian limbs in base 10^9; zero has no limbs.
 
 use super::{Decimal, digits, pow10};
 use crate::SqlState;

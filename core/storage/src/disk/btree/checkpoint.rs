@@ -27,7 +27,8 @@ pub struct Checkpoint {
 }
 
 impl Checkpoint {
-    /// Without a journal (a planted bug), in-place writes precede the superblock.
+    /// `superblock.journal` is `None` only under a deliberately planted bug; the in-place writes
+    /// then precede the superblock.
     #[must_use]
     pub fn new(pages: &[FileChange], superblock: Superblock) -> Self {
         let mut steps = VecDeque::new();

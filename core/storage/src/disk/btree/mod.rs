@@ -5,7 +5,7 @@
 //! pages.
 //!
 //! **Invariant:** a page is overwritten only after its changes are in the WAL and a copy is in the
-//! journal.
+//! journal, a file of full page images that protects against torn writes.
 
 pub mod checkpoint;
 pub mod page;
@@ -59,6 +59,7 @@ pub struct Btree {
     in_flight: VecDeque<BatchInfo>,
     /// The batch being assembled.
     batch: BatchInfo,
+    /// Writes that wait for a checkpoint to free space in the pool.
     stalled: VecDeque<Task>,
     pending_deletes: Vec<FileChange>,
 }
@@ -71,6 +72,7 @@ impl Btree {
     /// Recovers the tree; also returns the number of bytes read.
     #[must_use]
     pub fn open(config: BtreeConfig, bugs: StorageBugs, files: &Files) -> (Self, u64) {
+        // `ROOT_FILE` has two superblock slots, which checkpoints write alternately.
         let superblock = |block| match files.block(BlockAddr { file: ROOT_FILE, block }) {
             Some(Block::Superblock(superblock)) => Some(*superblock),
             _ => None,
@@ -81,7 +83,8 @@ impl Btree {
         let mut pool =
             BufferPool::new((config.cache_bytes / u64::from(config.page_bytes.max(1))) as usize);
         if newest.is_none() {
-            pool.put(Rc::new(Page::leaf(0, (0, Key::MAX), config.page_bytes)), true);
+            let is_dirty = true;
+            pool.put(Rc::new(Page::leaf(0, (0, Key::MAX), config.page_bytes)), is_dirty);
         }
         let mut bytes_read = Superblock::BYTES;
         // Redo in-place writes that may not have completed.
@@ -194,7 +197,10 @@ impl Btree {
         }
         let Some(page) = self.pool.get_mut(id) else { return };
         let PageKind::Leaf(entries) = &mut page.kind else { return };
+        // After an append to the rightmost leaf, a split moves only the last entry, so that
+        // sequential inserts leave full pages.
         let mut at_end = false;
+        // An entry without a value is a delete.
         match (entries.binary_search_by_key(&entry.key, |existing| existing.key), entry.value_len) {
             (Ok(index), Some(_)) => entries[index] = entry,
             (Ok(index), None) => drop(entries.remove(index)),

@@ -38,6 +38,7 @@ pub struct Superblock {
     /// Checkpoint number; recovery uses the highest.
     pub number: u32,
     pub root_page: PageId,
+    /// The next page ID to allocate.
     pub next_page: PageId,
     /// Recovery replays the WAL from this segment.
     pub first_wal_segment: u32,

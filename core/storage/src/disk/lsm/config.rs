@@ -41,6 +41,7 @@ impl LsmConfig {
             .then(|| self.target_bytes(level))
     }
 
+    /// The number of level-0 runs at which memtable flushes stall.
     #[must_use]
     pub fn l0_stall_threshold(&self) -> usize {
         match self.compaction {

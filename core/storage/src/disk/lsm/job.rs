@@ -63,6 +63,7 @@ impl Job {
 
     pub fn compaction(plan: CompactionPlan) -> Self {
         let mut reads = VecDeque::new();
+        // The inputs include all overlapping tables, so a single input overlaps nothing.
         let no_overlap = plan.source_level > 0 && plan.inputs.len() == 1;
         if no_overlap && plan.inputs.iter().all(|table| table.tombstones == 0) {
             // Trivial move: the table changes level without a rewrite.
@@ -77,6 +78,7 @@ impl Job {
                 let count = BLOCKS_PER_IO.min(blocks - block);
                 let bytes = table.bytes * u64::from(count) / u64::from(blocks.max(1));
                 let from = BlockAddr { file: table.file, block };
+                // The engine assigns the ID when it issues the read.
                 reads.push_back(BlockRead { id: 0, from, count, bytes });
             }
         }
@@ -137,6 +139,7 @@ impl Job {
         sort_and_keep_newest(&mut entries);
         if let Some(plan) = &self.plan {
             let (_, bugs) = options;
+            // A tombstone (no `value_len`) is kept only if it may hide an entry in a lower level.
             let keep = |entry: &Entry| {
                 entry.value_len.is_some()
                     || !bugs.early_tombstone_drop && levels.may_exist_below(entry.key, plan)

@@ -50,6 +50,7 @@ struct BatchInfo {
     wal_seq: Option<u32>,
     /// Whether each job has a write in the batch.
     jobs: [bool; 2],
+    /// Index of the job whose new manifest is in the batch.
     manifest_job: Option<usize>,
 }
 
@@ -66,6 +67,7 @@ pub struct Lsm {
     jobs: [Option<Job>; 2],
     /// ID of the compaction's in-flight read.
     compaction_read_id: Option<u32>,
+    /// For each level, the key from which the next table to compact is picked.
     compaction_cursors: Vec<Key>,
     manifest: Manifest,
     /// Levels to install once the in-flight manifest is durable.
@@ -88,6 +90,7 @@ impl Lsm {
     /// Recovers the tree; also returns the number of bytes read.
     #[must_use]
     pub fn open(config: LsmConfig, bugs: StorageBugs, files: &Files) -> (Self, u64) {
+        // Manifests alternate between two blocks, so that one always survives a torn write.
         let manifest_in_slot = |block| match files.block(BlockAddr { file: ROOT_FILE, block }) {
             Some(Block::Manifest(manifest)) => Some(manifest),
             _ => None,
@@ -268,6 +271,7 @@ impl Lsm {
         if let Some(levels) = self.next_levels.take() {
             self.levels = levels;
         }
+        // Only a flush sets `first_wal_segment`, and only a compaction has a `plan`.
         if let Some(file) = job.first_wal_segment {
             self.frozen = None;
             self.wal.truncate_before(file, &mut self.pending_deletes);
@@ -296,6 +300,7 @@ impl Lsm {
                 out.events.push(BackgroundEvent::Stalled);
             }
         }
+        // A retried write may have started a new flush.
         self.step_job(FLUSH, out);
         self.batch.wal_seq = self.wal.flush(out).or(self.batch.wal_seq);
         out.changes.append(&mut self.pending_deletes);

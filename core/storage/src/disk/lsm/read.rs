@@ -1,4 +1,7 @@
 //! The LSM read path: memtables first, then runs from newest to oldest.
+//!
+//! An entry without a `value_len` is a tombstone. A response waits until the latest write to the
+//! keys that it covers is durable in the WAL.
 
 use super::super::engine::{EngineOutput, StorageOp, StorageResponse};
 use super::super::entry::{Entry, Key, sort_and_keep_newest};
@@ -11,6 +14,7 @@ use alloc::vec::Vec;
 /// Entries taken from each memtable per scan round.
 const SCAN_BATCH: usize = 64;
 
+/// Blocks that a task has already read from disk, kept in case the cache evicts them.
 type PinnedBlocks = [(BlockAddr, Rc<[Entry]>)];
 
 impl Lsm {
@@ -37,6 +41,7 @@ impl Lsm {
                     Err(addr) => addr,
                 }
             }
+            // Writes never take this path; they are listed only to make the match exhaustive.
             StorageOp::Get(key) | StorageOp::Put { key, .. } | StorageOp::Delete(key) => {
                 match self.find(key, &task.pinned, &mut accessed) {
                     Ok(found) => {
@@ -66,7 +71,7 @@ impl Lsm {
         self.cache.get(addr).cloned().ok_or(addr)
     }
 
-    /// The key's newest entry, or the block to read first.
+    /// The key's newest entry. `Err` is an uncached block that must be read from disk first.
     fn find(
         &mut self,
         key: Key,

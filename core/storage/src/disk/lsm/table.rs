@@ -33,7 +33,8 @@ pub struct BuiltTable {
 }
 
 impl SsTable {
-    /// `entries` must be sorted and non-empty.
+    /// `entries` must be sorted and non-empty. `filter_omits_tombstones` enables a planted bug that
+    /// leaves tombstones (entries without a `value_len`) out of the Bloom filter.
     #[must_use]
     pub fn build(
         file: u32,
@@ -102,7 +103,7 @@ impl SsTable {
 /// The live SSTables and the start of WAL replay.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Manifest {
-    /// Recovery uses the highest number.
+    /// The manifest's version. Recovery uses the manifest with the highest one.
     pub number: u32,
     /// Recovery replays the WAL from this segment.
     pub first_wal_segment: u32,

@@ -13,6 +13,7 @@ use std::string::String;
 use std::vec::Vec;
 
 const KEYS: u32 = 40;
+const MAX_PENDING_OPS: usize = 5;
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum WriteOutcome {
@@ -29,6 +30,7 @@ struct AllowedValues {
 
 impl AllowedValues {
     fn permits(&self, key: Key, found: Option<Entry>) -> bool {
+        // An entry without a `value_len` is a tombstone.
         let acked = self.acked.get(&key).filter(|entry| entry.value_len.is_some()).copied();
         let matches_pending = self.pending.iter().any(|op| match (op, found) {
             (StorageOp::Put { key: other, value_len: len }, Some(found)) => {
@@ -95,7 +97,7 @@ fn run_crash_test(
     let mut count = 0;
     for step in 0..steps {
         match rng.below(4) {
-            0 if driver.pending.len() < 5 => {
+            0 if driver.pending.len() < MAX_PENDING_OPS => {
                 driver.submit(random_op(&mut rng, KEYS.into()));
             }
             1 | 2 => drop(driver.complete_write()),
@@ -134,13 +136,13 @@ fn run_crash_test(
                     return (count, Some(format!("step {step}, image {image_index}: {error}")));
                 }
             };
-            // Continue after recovery and crash again.
+            // For every fifth image, continue after recovery and crash again.
             if image_index % 5 == step as usize % 5 {
                 let mut driver = recovered;
                 let mut rng = Rng::derive(seed, u64::from(count));
                 for _ in 0..12 {
                     match rng.below(3) {
-                        0 if driver.pending.len() < 5 => {
+                        0 if driver.pending.len() < MAX_PENDING_OPS => {
                             driver.submit(random_op(&mut rng, KEYS.into()));
                         }
                         _ => drop(driver.complete_read(&mut rng) || driver.complete_write()),
@@ -185,7 +187,7 @@ fn terminates_on_corrupt_disk() {
             let mut older = Files::default();
             for step in 0..900 {
                 match rng.below(3) {
-                    0 if driver.pending.len() < 5 => {
+                    0 if driver.pending.len() < MAX_PENDING_OPS => {
                         driver.submit(random_op(&mut rng, KEYS.into()));
                     }
                     _ => drop(driver.complete_read(&mut rng) || driver.complete_write()),
@@ -223,6 +225,8 @@ fn terminates_on_corrupt_disk() {
 #[test]
 fn detects_planted_durability_bugs() {
     let [levelled, tiered, btree] = configs().map(|(_, config)| config);
+    // Each `early_` bug acts before the data that it depends on is durable. `no_journal` overwrites
+    // B-tree pages without a journal copy.
     let early_ack = StorageBugs { early_ack: true, ..NO_BUGS };
     let early_truncation = StorageBugs { early_wal_truncation: true, ..NO_BUGS };
     let early_manifest = StorageBugs { early_manifest: true, ..NO_BUGS };

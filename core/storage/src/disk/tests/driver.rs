@@ -69,6 +69,8 @@ impl Driver {
         op_id
     }
 
+    /// Completes the oldest in-flight write; returns false if there is none.
+
     pub(super) fn complete_write(&mut self) -> bool {
         let Some(changes) = self.in_flight.pop_front() else { return false };
         changes.into_iter().for_each(|change| self.durable.apply(change));
@@ -77,6 +79,8 @@ impl Driver {
         self.handle_output(out);
         true
     }
+
+    /// Completes a random in-flight read; returns false if there is none.
 
     pub(super) fn complete_read(&mut self, rng: &mut Rng) -> bool {
         if self.reads.is_empty() {

@@ -1,4 +1,5 @@
-//! Compares each engine with a `BTreeMap` model.
+//! Compares each engine with a model: `Driver::acked`, a `BTreeMap` of each key's last acknowledged
+//! write. An entry stores only the length of its value, which is `None` for a tombstone.
 
 use super::driver::Driver;
 use super::{NO_BUGS, configs};
@@ -60,8 +61,8 @@ fn run_workload(
 fn sequential_ops_match_model() {
     for (name, config) in configs() {
         for seed in 0..6 {
-            let (mismatch, events) =
-                run_workload(config, NO_BUGS, seed, [20, 60, 300][seed as usize % 3]);
+            let key_count = [20, 60, 300][seed as usize % 3];
+            let (mismatch, events) = run_workload(config, NO_BUGS, seed, key_count);
             assert_eq!(mismatch, None, "{name}, seed {seed}");
             let is_nontrivial = |event: &BackgroundEvent| match (config, event) {
                 (EngineConfig::Lsm(_), BackgroundEvent::Compacted { source_level, .. }) => {
@@ -73,7 +74,7 @@ fn sequential_ops_match_model() {
             let nontrivial_jobs = events.iter().filter(|event| is_nontrivial(event)).count();
             // The largest key space must exercise compaction below L0 or multi-page checkpoints.
             assert!(
-                seed % 3 < 2 || nontrivial_jobs > 5,
+                key_count < 300 || nontrivial_jobs > 5,
                 "{name}, seed {seed}: only {nontrivial_jobs} nontrivial jobs"
             );
         }
@@ -82,7 +83,7 @@ fn sequential_ops_match_model() {
 
 #[test]
 fn detects_planted_read_bugs() {
-    let [levelled, tiered, _] = configs().map(|(_, config)| config);
+    let [levelled, tiered, _btree] = configs().map(|(_, config)| config);
     let filter_omits_tombstones = StorageBugs { filter_omits_tombstones: true, ..NO_BUGS };
     let early_drop = StorageBugs { early_tombstone_drop: true, ..NO_BUGS };
     for (config, bugs) in [levelled, tiered]
@@ -102,6 +103,7 @@ fn concurrent_reads_are_never_stale() {
             let mut driver = Driver::open(config, NO_BUGS, Files::default());
             let mut pending_gets: Vec<(u32, Option<Entry>)> = Vec::new();
             for _ in 0..6_000 {
+                // Interleave up to 12 concurrent operations with completions of disk I/O.
                 match rng.below(4) {
                     0 if driver.pending.len() < 12 => {
                         let op = random_op(&mut rng, 80);

@@ -104,7 +104,8 @@ impl StatementGenerator {
 
     pub(super) fn condition(&mut self, scope: &Scope, depth: u32) -> String {
         let (ty, not) = (self.random_type(), self.choose(&["", "NOT "]));
-        // Only base tables have the key column `k`. Their qualifiers replace `@` in templates.
+        // Only base tables have the key column `k`, so stripping it leaves a qualifier like `t.`.
+        // A qualifier replaces `@` in templates, where `a`, `b` and `s` are base table columns.
         let qualifiers: Vec<&str> =
             scope.iter().filter_map(|(name, _)| name.strip_suffix('k')).collect();
         match self.rng.below(if depth == 0 { 9 } else { 13 }) {

@@ -1,7 +1,7 @@
 //! Generates well-typed PostgreSQL statements with deterministic results.
 //!
-//! Compared with `random`, this adds numerics, dates and times, derived tables, LATERAL, window
-//! functions, outer joins in any position and DML.
+//! Compared with the `random` module, this adds numerics, dates and times, derived tables, LATERAL,
+//! window functions, outer joins in any position and DML.
 
 mod expression;
 mod query;

@@ -1,4 +1,8 @@
-//! Generates queries with given output types. See `expression.rs` for the `$` placeholders.
+//! Generates queries with given output types.
+//!
+//! `expand` picks one of several semicolon-separated templates and fills in its placeholders: `$i`
+//! integer, `$n` numeric, `$t` text, `$d` date and `$c` condition. `$x` is an expression and `$v` a
+//! column of the requested type. A `Scope` lists the visible columns as (`alias.name`, type).
 
 use super::{ExprType, Scope, StatementGenerator, TABLES, columns};
 use crate::random::GeneratedQuery;
@@ -57,8 +61,10 @@ impl StatementGenerator {
 
     /// An equijoin condition, sometimes with a residual predicate.
     pub(super) fn join_condition(&mut self, left: &Scope, right: &Scope) -> String {
-        let mut choose_alias =
-            |scope: &Scope| self.choose(scope).0.split('.').next().unwrap_or_default().to_owned();
+        let mut choose_alias = |scope: &Scope| {
+            let (qualified_name, _) = self.choose(scope);
+            qualified_name.split('.').next().unwrap_or_default().to_owned()
+        };
         let (lhs, rhs) = (choose_alias(left), choose_alias(right));
         let ty = self.random_type();
         let equality = match self.rng.below(6) {

@@ -16,6 +16,7 @@ pub fn LinkPanel(player: Player, from: String, to: String) -> impl IntoView {
             |name: &str| snapshot.nodes.iter().find(|node| node.name == name).map(|node| node.id);
         let (Some(from), Some(to)) = (id(&from_name), id(&to_name)) else { return Vec::new() };
         let mut rows = Vec::new();
+        // A stream is a bulk transfer of keys between the two nodes.
         if let Some(stream) =
             snapshot.streams.iter().find(|stream| stream.from == from && stream.to == to)
         {
@@ -32,6 +33,7 @@ pub fn LinkPanel(player: Player, from: String, to: String) -> impl IntoView {
         rows.push(("Messages in flight".to_owned(), in_flight.to_string()));
         rows
     });
+    // Each action has a button label, an icon name and the scenario statement that it runs.
     let actions = vec![
         action("Partition", "cut", format!("partition {from} | {to}")),
         action("Partition one way", "cut", format!("partition {from} -> {to}")),

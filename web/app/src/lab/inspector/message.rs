@@ -40,7 +40,9 @@ pub fn MessagePanel(
     });
     let actions = Memo::new(move |_| {
         message.get().map_or_else(Vec::new, |(from, to, in_flight)| {
+            // A scenario names a message by its link and its one-based arrival order on that link.
             let target = format!("{from} -> {to} {}", in_flight.number);
+            // Each action has a label, an icon name and the scenario statement that it adds.
             let mut actions = vec![
                 action("Drop", "cross", format!("drop {target}")),
                 action("Delay", "slow", format!("delay {target} by 10ms")),
@@ -81,14 +83,14 @@ pub fn MessagePanel(
         message.with(|message| {
             message.as_ref().map_or_else(
                 || "The message is no longer in flight.".to_owned(),
-                |message| message.2.text.clone(),
+                |(_, _, in_flight)| in_flight.text.clone(),
             )
         })
     };
     view! {
         <article class="panel-part" data-role="flight-panel">
             <header class="panel-part-head">
-                <h3>{move || message.with(|message| message.as_ref().map_or_else(|| format!("Message {seq}"), |message| message.2.kind.to_owned()))}</h3>
+                <h3>{move || message.with(|message| message.as_ref().map_or_else(|| format!("Message {seq}"), |(_, _, in_flight)| in_flight.kind.to_owned()))}</h3>
             </header>
             <p class="mono flight-says">{description}</p>
             <Actions player=player actions=actions />

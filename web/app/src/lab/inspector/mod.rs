@@ -16,7 +16,7 @@ use shardlab_ui::widgets::button::Button;
 /// Shows the selection; two selected items appear side by side.
 #[component]
 pub fn Inspector(player: Player) -> impl IntoView {
-    // A link may name the same item twice, and keys must be unique.
+    // A shared URL may name the same item twice, and keys must be unique.
     let selection = move || {
         let mut selection = player.selection.get();
         selection.dedup();
@@ -70,12 +70,14 @@ fn ItemPanel(player: Player, item: SelectedItem) -> impl IntoView {
 /// An event and its causal chain.
 #[component]
 fn EventPanel(player: Player, seq: u32) -> impl IntoView {
-    // A link may name an event that has not been simulated yet.
+    // A shared URL may name an event that has not been simulated yet.
     let event = player.watch_run(move |session| session.event(seq));
     move || event_panel(player, seq, event.get())
 }
 
+/// An `Explained` event holds a multi-line query plan, which is shown preformatted.
 fn event_panel(player: Player, seq: u32, event: Option<EventView>) -> impl IntoView {
+    // Empty unless the event is the response to a stale read.
     let stale_read_events = player.read(|session| session.explain_event(seq));
     let arrival = event
         .as_ref()

@@ -42,10 +42,12 @@ pub fn NodePanel(player: Player, name: String) -> impl IntoView {
         actions.extend(details.get().into_iter().flat_map(|details| details.actions));
         let stores_data = matches!(node.role, Role::Storage | Role::Replica);
         if stores_data && player.snapshot.with(|snapshot| !snapshot.partitions.is_empty()) {
-            actions.push(action("Heal", "restart", "heal".to_owned()));
+            let icon = "restart";
+            actions.push(action("Heal", icon, "heal".to_owned()));
         }
         actions
     });
+    // The CSS class and the label of the node's status.
     let state = Memo::new(move |_| {
         let lab_state = details.with(|details| details.as_ref().map(|details| details.state));
         lab_state
@@ -103,7 +105,7 @@ pub fn NodePanel(player: Player, name: String) -> impl IntoView {
     }
 }
 
-/// The latest annotation or fault, or else the latest event. `events` is ordered newest first.
+/// The latest protocol event or fault, or else the latest event. `events` is newest first.
 fn event_to_explain(events: &[EventView]) -> Option<u32> {
     events
         .iter()
@@ -115,6 +117,7 @@ fn event_to_explain(events: &[EventView]) -> Option<u32> {
 fn rows(node: &NodeSnapshot) -> Vec<(String, String)> {
     let mut rows = Vec::new();
     let mut add = |label: &str, value: String| rows.push((label.to_owned(), value));
+    // `share` and `utilization` are in millionths, and `weight` is in hundredths.
     // Nodes of the shard and SQL labs do not report key counts.
     if node.role == Role::Storage && (node.keys > 0 || node.share > 0) {
         add("Keys", unit::count(node.keys as f64));

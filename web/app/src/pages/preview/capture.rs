@@ -1,4 +1,7 @@
 //! Mounts a paused stage for the preview generator (`tests/src/previews`) to record.
+//!
+//! The stage is the component that draws a scenario's clusters. A card is a scenario's entry in the
+//! gallery, with a thumbnail of the stage and the verdict of one `expect` statement.
 
 use std::any::Any;
 
@@ -58,9 +61,9 @@ impl Capture {
     }
 }
 
-/// The time that a card shows. Labs that draw tables accumulate results, so they are shown at the
-/// end. Other clusters have usually recovered by then, so they are shown halfway between the first
-/// fault and the next.
+/// The time that a card shows. Labs with a `sheet` (an HTML panel instead of an SVG drawing)
+/// accumulate results, so they are shown at the end. Other clusters have usually recovered by then,
+/// so they are shown halfway between the first fault and the next.
 fn card_time(labs: &Labs, session: &Session) -> Time {
     let end = session.end();
     if labs.used_by(session).any(|lab| lab.sheet.is_some()) {

@@ -20,6 +20,7 @@ const AXIS_HEIGHT: f64 = 28.0;
 const WIDTH_PER_BAR: f64 = 26.0;
 const MAX_WIDTH: f64 = 5_000.0;
 const MAX_UNSCROLLED_BARS: usize = 8;
+const MIN_TICK_GAP: f64 = 110.0;
 
 pub(super) fn history_diagram(
     state: HistoryState,
@@ -33,7 +34,8 @@ pub(super) fn history_diagram(
         let preferred_width = (bars.len() as f64 * WIDTH_PER_BAR).min(MAX_WIDTH);
         // A short counterexample fits on screen; a long history scrolls.
         let min_width = if bars.len() <= MAX_UNSCROLLED_BARS { 200.0 } else { 420.0 };
-        let width = (size.get().0 - LABEL_WIDTH - 12.0).max(preferred_width).max(min_width);
+        let (container_width, _) = size.get();
+        let width = (container_width - LABEL_WIDTH - 12.0).max(preferred_width).max(min_width);
         lay_out(&bars, width, AXIS_HEIGHT)
     });
     view! {
@@ -51,7 +53,7 @@ pub(super) fn history_diagram(
                 <Show when=move || !state.is_imported()
                     fallback=|| view! { <text class="spacetime-time" x=format_px(LABEL_WIDTH) y="14">"in the order of calls and returns →"</text> }
                 >
-                    {move || ticks(layout.read().scale, 110.0).into_iter().map(|tick| {
+                    {move || ticks(layout.read().scale, MIN_TICK_GAP).into_iter().map(|tick| {
                         let x = format_px(LABEL_WIDTH + tick.x);
                         view! {
                             <line class="spacetime-tick" x1=x.clone() x2=x.clone() y1="20" y2="100%"></line>

@@ -1,4 +1,4 @@
-//! The state of an uploaded or pasted history, which a worker checks.
+//! The state of an uploaded or pasted history of client operations, which a web worker checks.
 
 use js_sys::Uint8Array;
 use leptos::prelude::*;
@@ -101,6 +101,7 @@ impl Import {
     }
 }
 
+/// An error about the whole file, marked by line 0. The view adds the final period.
 fn file_error(mut message: String) -> ImportError {
     message.truncate(message.trim_end_matches('.').len());
     ImportError { line: 0, excerpt: String::new(), message }

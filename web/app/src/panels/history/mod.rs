@@ -47,10 +47,16 @@ impl HistoryState {
         self.import.select(Selection { key, counterexample_only });
     }
 
+    /// Shows the default key, reduced to its counterexample if it has one.
+    fn reset_selection(self) {
+        let counterexample_only = true;
+        self.select(None, counterexample_only);
+    }
+
     fn close_import(self) {
         self.import.close();
         self.importing.set(false);
-        self.select(None, true);
+        self.reset_selection();
     }
 }
 
@@ -84,7 +90,7 @@ pub fn HistoryView(player: Player) -> impl IntoView {
                 .iter()
                 .any(|(index, _)| *index == current)
                 .then_some(current)
-                .or(clusters.first().map(|it| it.0))
+                .or(clusters.first().map(|(index, _)| *index))
         });
         state.cluster.set(first.unwrap_or(0));
     });
@@ -137,7 +143,7 @@ pub fn HistoryView(player: Player) -> impl IntoView {
                 <div class="switch history-clusters" role="group" aria-label="Cluster">
                     {move || clusters.get().into_iter().map(|(index, name)| view! {
                         <button type="button" aria-pressed=move || (state.cluster.get() == index).to_string()
-                            on:click=move |_| { state.cluster.set(index); state.select(None, true); }>{name}</button>
+                            on:click=move |_| { state.cluster.set(index); state.reset_selection(); }>{name}</button>
                     }).collect_view()}
                 </div>
             </Show>
@@ -237,6 +243,7 @@ fn totals_label(history: &HistoryReport) -> String {
 /// An operation's invocation, response and resulting state.
 fn detail(state: HistoryState, bar: &OperationBar, is_multi_key: bool) -> impl IntoView + use<> {
     let is_imported = state.is_imported();
+    // `call_id` and `return_id` are line numbers in an imported history, and trace events otherwise.
     let format_time = |time: u64, line: u32| {
         if is_imported { format!("line {line}") } else { unit::time(time as f64) }
     };
@@ -248,7 +255,7 @@ fn detail(state: HistoryState, bar: &OperationBar, is_multi_key: bool) -> impl I
         None if bar.culprit => "cannot be linearized".to_owned(),
         None => "not part of the linearization".to_owned(),
     };
-    let seq = bar.return_id;
+    let (seq, extend_selection) = (bar.return_id, false);
     view! {
         <h2>{format!("{}: {}", bar.client, bar.label)}</h2>
         <dl class="rows">
@@ -258,7 +265,7 @@ fn detail(state: HistoryState, bar: &OperationBar, is_multi_key: bool) -> impl I
             <div><dt>"Linearization"</dt><dd>{position}</dd></div>
         </dl>
         {(!is_imported).then(|| view! {
-            <Button label="Show causes" class="small" data_role="history-why" on_press=move |()| state.player.select(SelectedItem::Event(seq), false) />
+            <Button label="Show causes" class="small" data_role="history-why" on_press=move |()| state.player.select(SelectedItem::Event(seq), extend_selection) />
         })}
     }
 }
@@ -268,7 +275,7 @@ fn ImportForm(state: HistoryState) -> impl IntoView {
     let pasted = NodeRef::<html::Textarea>::new();
     let check = move |()| {
         let Some(field) = pasted.get_untracked() else { return };
-        state.select(None, true);
+        state.reset_selection();
         state.import.open_text(&field.value());
     };
     view! {
@@ -281,7 +288,7 @@ fn ImportForm(state: HistoryState) -> impl IntoView {
                     on:change=move |event: Event| {
                         let Some(input) = event.target().and_then(|it| it.dyn_into::<HtmlInputElement>().ok()) else { return };
                         if let Some(file) = input.files().and_then(|files| files.get(0)) {
-                            state.select(None, true);
+                            state.reset_selection();
                             state.import.open_file(file);
                         }
                         input.set_value("");

@@ -101,8 +101,9 @@ pub fn HighlightedText(
         let spans = compute_highlights.run(text.clone());
         diagnostics.with(|diagnostics| highlight_lines(&text, &spans, diagnostics))
     });
-    // Move the class directly, rather than have thousands of lines track `current`.
+    // Move the class directly, rather than have thousands of lines track `current_line`.
     Effect::new(move || {
+        // Subscribe to `highlighted`, because re-rendered lines lose the class.
         highlighted.with(|_| ());
         let Some(pre_element) = node.get() else { return };
         let position = current_line.get().and_then(|line| u32::try_from(line.checked_sub(1)?).ok());

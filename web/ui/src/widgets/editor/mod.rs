@@ -18,6 +18,8 @@ use completion::CompletionList;
 use highlight::HighlightedText;
 
 const DEBOUNCE: Duration = Duration::from_millis(140);
+/// Keeps the completion list open after a blur, so that a click on an item still registers.
+const BLUR_CLOSE_DELAY: Duration = Duration::from_millis(180);
 
 #[component]
 pub fn Editor(
@@ -47,7 +49,9 @@ pub fn Editor(
 ) -> impl IntoView {
     let draft = RwSignal::new(text.get_untracked());
     let textarea_ref = NodeRef::<html::Textarea>::new();
+    // The completion items and the index of the selected one.
     let completions = RwSignal::new((Vec::<CompletionItem>::new(), 0_usize));
+    // Counts changes, so that only the latest debounce timer submits its text.
     let generation = StoredValue::new(0_u64);
     Effect::new(move || {
         let external = text.get();
@@ -138,12 +142,12 @@ pub fn Editor(
             }
             "ArrowDown" if !items.is_empty() => {
                 event.prevent_default();
-                completions.update(|completions| completions.1 = (selected + 1) % items.len());
+                completions.update(|(_, index)| *index = (selected + 1) % items.len());
             }
             "ArrowUp" if !items.is_empty() => {
                 event.prevent_default();
-                completions.update(|completions| {
-                    completions.1 = (selected + items.len() - 1) % items.len()
+                completions.update(|(_, index)| {
+                    *index = (selected + items.len() - 1) % items.len()
                 });
             }
             "Enter" | "Tab" if !items.is_empty() => {
@@ -163,8 +167,8 @@ pub fn Editor(
         }
     };
     let popup_anchor = Memo::new(move |_| {
-        completions.with(|completions| {
-            completions.0.first().map(|completion| line_and_column(&draft.get(), completion.start))
+        completions.with(|(items, _)| {
+            items.first().map(|completion| line_and_column(&draft.get(), completion.start))
         })
     });
     let select_range = move |(start, end): (usize, usize)| {
@@ -199,7 +203,7 @@ pub fn Editor(
                         on:input=on_input
                         on:keydown=on_keydown
                         on:blur=move |_| {
-                            set_timeout(move || { completions.try_set((Vec::new(), 0)); }, Duration::from_millis(180));
+                            set_timeout(move || { completions.try_set((Vec::new(), 0)); }, BLUR_CLOSE_DELAY);
                         }
                     ></textarea>
                     <CompletionList completions=completions anchor=popup_anchor on_accept=Callback::new(accept) />
@@ -212,14 +216,14 @@ pub fn Editor(
                         .get()
                         .into_iter()
                         .map(|diagnostic| {
-                            let span = (diagnostic.start, diagnostic.end);
+                            let (start, end) = (diagnostic.start, diagnostic.end);
                             let fix = diagnostic.fix.clone();
                             let apply_fix = move |replacement: String| {
-                                accept(CompletionItem { text: replacement, detail: String::new(), start: span.0, end: span.1 });
+                                accept(CompletionItem { text: replacement, detail: String::new(), start, end });
                             };
                             view! {
                                 <li class="editor-problem" data-line=diagnostic.line>
-                                    <button type="button" class="editor-jump" on:click=move |_| select_range(span)>
+                                    <button type="button" class="editor-jump" on:click=move |_| select_range((start, end))>
                                         {format!("Line {}", diagnostic.line)}
                                     </button>
                                     <span>{diagnostic.message}</span>

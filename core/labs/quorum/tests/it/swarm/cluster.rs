@@ -1,6 +1,7 @@
 //! A cluster, workload and basic fault schedule derived from a seed.
 //!
 //! Probabilities are in parts per million.
+//! Odd seeds add "extra" faults: the disk, clock, client and message faults of `super::faults`.
 
 use std::rc::Rc;
 
@@ -28,7 +29,9 @@ pub(super) const CLIENTS: u32 = 3;
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Coverage {
     pub(super) checked_reads: u64,
+    /// Copies of acknowledged writes that were lost.
     pub(super) lost_copies: u64,
+    /// Times that the replicas of a key agreed again after diverging.
     pub(super) reconverged: u64,
     pub(super) reads_after_delete: u64,
     pub(super) siblings: u64,
@@ -56,6 +59,7 @@ pub(super) struct SwarmRun {
     pub(super) regions: u32,
     pub(super) has_extra_faults: bool,
     pub(super) may_lose_disk: bool,
+    /// A counter that makes every written value unique.
     pub(super) last_value_stamp: u32,
 }
 
@@ -64,7 +68,7 @@ impl SwarmRun {
         let mut rng = Rng::derive(seed, 17);
         let has_extra_faults = seed % 2 == 1;
         let regions = if seed % 4 == 3 { 2 + (seed / 4 % 2) as u32 } else { 1 };
-        // Two regions have three copies each, and three have two.
+        // Six replicas: three in each of two regions, or two in each of three.
         let replicas = if regions > 1 { 6 } else { 3 };
         let nodes = replicas + rng.below(4) as u32;
         let spec = Spec {
@@ -108,7 +112,8 @@ impl SwarmRun {
             };
             let (timeout, deadline) = (Duration::millis(150), Duration::millis(800));
             let config = Rc::new(ClientConfig::new((timeout, deadline), router_config));
-            world.add(100 + u64::from(client), Config::Client(config), DiskProfile::default());
+            let rng_stream = 100 + u64::from(client);
+            world.add(rng_stream, Config::Client(config), DiskProfile::default());
         }
         let (checker, coverage) = (QuorumChecker::default(), Coverage::default());
         let may_lose_disk = spec.write_quorum() > 1;

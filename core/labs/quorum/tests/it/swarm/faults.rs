@@ -49,8 +49,8 @@ impl SwarmRun {
         self.with_world(|world, out| world.add_rule(rule, out));
     }
 
-    fn set_disk(&mut self, node: NodeId, set_disk: DiskProfile) {
-        self.with_world(|world, out| world.set_disk(node, set_disk, out));
+    fn set_disk(&mut self, node: NodeId, profile: DiskProfile) {
+        self.with_world(|world, out| world.set_disk(node, profile, out));
     }
 
     fn crash_and_restart(&mut self, node: NodeId, while_down: impl FnOnce(&mut Self)) {
@@ -105,7 +105,7 @@ impl SwarmRun {
                     run.with_world(|world, out| world.corrupt(node, out));
                 });
             }
-            // Corruption falls back to link faults once a disk has already lost data.
+            // Corruption falls back to link faults if no further disk may lose data.
             ExtraFault::Corruption | ExtraFault::UnreliableLinks => {
                 self.change_all_links(LinkChange {
                     duplicate_ppm: Some(200_000),
@@ -138,7 +138,8 @@ impl SwarmRun {
                         self.with_world(|world, out| world.skew(target, offset_micros, out))
                     }
                     _ => self.with_world(|world, out| {
-                        world.drift(target, (offset_micros / 100) as i32, out)
+                        let drift_ppm = (offset_micros / 100) as i32;
+                        world.drift(target, drift_ppm, out)
                     }),
                 }
             }
@@ -172,6 +173,7 @@ impl SwarmRun {
             }
             ExtraFault::RegionPartition => {
                 // Isolate the node's region, or the node itself if there is only one region.
+                // Nodes are assigned to regions round-robin.
                 let is_remote = |other: &NodeId| other.0 % self.regions != node.0 % self.regions;
                 let side: Vec<NodeId> = match self.regions {
                     1 => Vec::from([node]),
@@ -189,6 +191,7 @@ impl SwarmRun {
         }
     }
 
+    /// Restores the low background rate of link faults.
     fn reset_links(&mut self) {
         self.change_all_links(LinkChange {
             duplicate_ppm: Some(5_000),

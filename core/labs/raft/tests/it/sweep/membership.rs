@@ -39,9 +39,11 @@ fn parse_membership(first_seen_micros: u64, text: &str) -> Option<(u64, Membersh
     Some((index.parse().ok()?, MembershipEntry { first_seen_micros, members, is_joint }))
 }
 
-/// The scenario's `members` and `leave` commands, with their times in microseconds.
+/// Returns the time and target set of each `members` command, and the time of each node's `leave`
+/// command. Times are in microseconds.
 fn requested_changes(text: &str) -> (Vec<(u64, Names)>, BTreeMap<String, u64>) {
     let (mut commands, mut leaving) = (Vec::new(), BTreeMap::new());
+    // Expansion replaces each `nemesis` (random fault generator) with its timed statements.
     for line in expand_source(LABS, text).unwrap_or_default().lines() {
         let Some((at, rest)) = line.strip_prefix("at ").and_then(|it| it.split_once("ms ")) else {
             continue;
@@ -59,11 +61,13 @@ fn requested_changes(text: &str) -> (Vec<(u64, Names)>, BTreeMap<String, u64>) {
 /// Every committed membership, by log index.
 fn committed_memberships(session: &Session) -> BTreeMap<u64, MembershipEntry> {
     let mut logs: BTreeMap<String, BTreeMap<u64, MembershipEntry>> = BTreeMap::new();
+    // Keyed by log index, members and whether the membership is joint.
     let mut first_seen: BTreeMap<(u64, Names, bool), u64> = BTreeMap::new();
     let mut committed = BTreeMap::new();
     let mut last_snapshot_install = BTreeMap::new();
     // Avoid formatting messages and disk writes, which make up most of the trace.
     let mut seqs = Vec::new();
+    // `explain` is called only for its access to the raw trace.
     drop(session.explain(|view| {
         let events = view.trace.since(0);
         let events =
@@ -155,6 +159,7 @@ fn check_changes(
 mod tests {
     use super::*;
 
+    /// Parses pairs of time and event text.
     fn history(lines: &[(u64, &str)]) -> BTreeMap<u64, MembershipEntry> {
         lines
             .iter()

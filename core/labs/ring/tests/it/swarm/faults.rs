@@ -19,7 +19,8 @@ pub(crate) enum Guarantee {
     Unconstrained,
 }
 
-/// The last three kinds can lose data on disk.
+/// `lose` drops messages, `tear` crashes a node with torn writes, `drift` changes a clock's rate and
+/// `weight` changes a node's share of the keys. The last three kinds can lose data on disk.
 pub(crate) const FAULT_KINDS: [&str; 21] = [
     "disk-full",
     "crash",
@@ -44,6 +45,7 @@ pub(crate) const FAULT_KINDS: [&str; 21] = [
     "fake-fsync",
 ];
 
+/// Placement strategies with their options, as the start of a cluster declaration.
 const STRATEGIES: [&str; 16] = [
     "ring 32 vnodes,",
     "modulo",
@@ -103,7 +105,7 @@ impl RingFaultSchedule {
         };
         let allowed: &[&str] = match guarantee {
             Guarantee::NoDiskLoss => &FAULT_KINDS[..FAULT_KINDS.len() - 3],
-            // These faults get no node suspected, so the other replicas stay up to date.
+            // These faults do not trigger the failure detector, so replicas stay up to date.
             Guarantee::BoundedDiskLoss => &[
                 "duplicate",
                 "reorder",
@@ -214,8 +216,8 @@ impl RingFaultSchedule {
                     link_fault_until = end_ms + 1;
                 }
                 "slow-disk" => {
-                    // A very slow disk gets its node suspected, which would exceed the bounded
-                    // loss.
+                    // A very slow disk triggers the failure detector, which would take one more
+                    // replica out of service than bounded disk loss allows.
                     let max_sync_ms =
                         if self.guarantee == Guarantee::BoundedDiskLoss { 100 } else { 600 };
                     self.add_statement(
@@ -225,6 +227,7 @@ impl RingFaultSchedule {
                     self.add_statement(end_ms, format!("disk n{node} sync 1ms"));
                 }
                 "fake-fsync" => {
+                    // `lie` acknowledges writes that become durable only 500 ms later.
                     self.add_statement(time_ms, format!("disk n{node} lie 500ms"));
                     self.add_statement(end_ms, format!("disk n{node} honest"));
                 }
@@ -307,7 +310,7 @@ impl RingFaultSchedule {
                     self.kinds.push(kind);
                 }
             }
-            // Crash an intact replica at the same time, too late for it to be suspected first.
+            // Also crash an intact replica, so shortly before the loss that it is not yet detected.
             let intact_node = 1 + (first + self.replicas - 1) % self.nodes;
             if rng.bernoulli(600_000) {
                 if rng.bernoulli(500_000) {

@@ -1,4 +1,7 @@
-//! Lock table tests.
+//! Tests of a shard's Percolator-style transaction locks.
+//!
+//! A transaction is identified by its client and `op`, the client's sequence number. A prewrite
+//! lists the client's `unresolved` transactions; the shard may forget the records of the others.
 
 use super::*;
 use crate::chunk::CopyCursor;
@@ -20,9 +23,10 @@ fn request(client: u64, key: &str, now: u64) -> ClientRequest {
 
 /// Runs a step of client 1's transaction, whose primary is "a".
 fn step(data: &mut ShardData, key: &str, step: &TxnStep, now: u64) -> TxnStatus {
-    data.apply_txn_step(&request(1, key, now), step)
-        .expect("step should not hit a conflicting lock")
-        .0
+    let (status, _lock) = data
+        .apply_txn_step(&request(1, key, now), step)
+        .expect("step should not hit a conflicting lock");
+    status
 }
 
 fn prewrite() -> TxnStep {
@@ -70,6 +74,8 @@ fn steps_are_idempotent() {
     assert_eq!((data.key_count(), data.locks().len()), (0, 0));
 }
 
+/// Prewrites "b" and "y" at time `t = 100 * op`. The commit has timestamp `t + 5` and is applied at
+/// `t + 9`.
 fn run_txn(data: &mut ShardData, op: u32, unresolved: &[u32]) {
     let (now, keys) = (100 * u64::from(op), ["b", "y"]);
     for step in [
@@ -88,6 +94,7 @@ fn run_txn(data: &mut ShardData, op: u32, unresolved: &[u32]) {
 fn record_is_retained_only_while_unresolved() {
     let mut data = half_committed();
     run_txn(&mut data, 2, &[1]);
+    // The handoff state, which a migration sends with the data, holds the transaction records.
     let bytes = data.handoff().bytes();
     (3..500).for_each(|op| run_txn(&mut data, op, &[1]));
     assert_eq!(data.handoff().bytes(), bytes);
@@ -111,6 +118,8 @@ fn record_is_retained_only_while_unresolved() {
     }
 }
 
+/// A backdated version bears the time at which it was applied (209) but is visible from its earlier
+/// commit timestamp (205).
 #[test]
 fn a_version_is_backdated_until_the_horizon_has_passed_it() {
     let mut data = ShardData::default();
@@ -128,6 +137,7 @@ fn a_version_is_backdated_until_the_horizon_has_passed_it() {
     data.advance_window(ReadWindow { gc_horizon: MvccTimestamp(306), ..ReadWindow::default() });
     assert_eq!(visible_version_ts(&mut data, 306), 309);
     data.advance_window(ReadWindow { gc_horizon: MvccTimestamp(309), ..ReadWindow::default() });
+    // `history_size` is the count and bytes of retained old versions.
     assert_eq!((visible_version_ts(&mut data, 309), data.history_size()), (309, (0, 0)));
 }
 
@@ -163,11 +173,13 @@ fn locks_survive_every_migration_strategy() {
             (ShardData::default(), CopyCursor::default(), false);
         while !is_complete {
             let source = CopySource { data: &data, stream: None, first_dual_write: None };
+            let (is_source_stopped, max_bytes) = (true, 1);
             let batch = strategy
                 .protocol()
-                .next_batch(source, &cursor, true, 1)
+                .next_batch(source, &cursor, is_source_stopped, max_bytes)
                 .expect("strategy should produce a batch");
-            copy.ingest(&batch.items, &data.backdated(&batch.items), true);
+            let keep_versions = true;
+            copy.ingest(&batch.items, &data.backdated(&batch.items), keep_versions);
             batch.handoff.iter().for_each(|handoff| copy.apply_handoff(handoff));
             (cursor, is_complete) = (batch.end, batch.is_final);
         }

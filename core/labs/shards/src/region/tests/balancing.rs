@@ -1,4 +1,7 @@
 //! Balancing cases from the TiKV PD and CockroachDB simulators.
+//!
+//! As in TiKV, a region is a key range and a store is a node. A region's `load` falls on its owner
+//! (the leader) alone, and its `replica_load` on every replica.
 
 use crate::region::balance::{BalanceRules, NoMove, RegionLoad, balance};
 use alloc::vec::Vec;
@@ -64,7 +67,7 @@ fn converge(regions: &mut Regions, stores: u32, rules: &BalanceRules) -> (usize,
     (transfers, moved)
 }
 
-/// Maximum difference between stores in hot owners and hot replicas.
+/// The spread (maximum minus minimum) across stores of hot regions owned, and of hot replicas held.
 fn differences(regions: &Regions, hot: u32, stores: u32) -> (usize, usize) {
     let hot: Vec<_> = regions.iter().filter(|it| it.id < hot).collect();
     let owned = |store: &u32| hot.iter().filter(|it| it.owner == *store).count();
@@ -86,7 +89,8 @@ fn hot_reads_balance_owner_counts_within_one() {
     for seed in 0..20 {
         let mut cluster = regions(200, 24, 6, &mut Rng::derive(seed, 1));
         converge(&mut cluster, 6, &RULES);
-        assert!(differences(&cluster, 24, 6).0 < 2, "seed {seed}");
+        let (owner_spread, _) = differences(&cluster, 24, 6);
+        assert!(owner_spread < 2, "seed {seed}");
     }
 }
 

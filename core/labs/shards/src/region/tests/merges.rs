@@ -1,4 +1,4 @@
-//! Merge policy tests.
+//! Tests of the policy for merging adjacent regions (key ranges, as in TiKV).
 
 use crate::region::merge::{MergeBlocker, RegionLimits, RegionStats, check_merge};
 use alloc::vec;
@@ -51,6 +51,7 @@ fn hot_or_recent_regions_do_not_merge() {
     let cold = stats(MB, 100);
     assert_eq!(check_merge(&cold, &cold, &LIMITS), Ok(()));
     assert_eq!(check_merge(&cold, &stats(21 * MB, 0), &LIMITS), Err(MergeBlocker::Large));
+    // The combined load, 1,501, just exceeds half of `split_load`.
     assert_eq!(check_merge(&cold, &stats(MB, 1_401), &LIMITS), Err(MergeBlocker::Hot));
     let recently_changed = RegionStats { since_change: Duration::seconds(59), ..cold };
     assert_eq!(check_merge(&recently_changed, &cold, &LIMITS), Err(MergeBlocker::Cooldown));

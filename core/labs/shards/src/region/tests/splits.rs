@@ -17,6 +17,7 @@ const SEED: u64 = 2;
 struct Region {
     start_key: u64,
     count: u64,
+    /// While the region is busy: the second at which sampling began, and the sampled keys.
     sample: Option<(usize, SplitFinder<u64>)>,
 }
 
@@ -33,6 +34,7 @@ fn sample_key(cumulative: &[u64], rng: &mut Rng) -> u64 {
 
 /// Uniform, or Zipf with exponent 1.1.
 fn cumulative_weights(is_skewed: bool) -> Vec<u64> {
+    // Computes `rank ^ -1.1` in fixed point.
     let weight = |rank: u64| match is_skewed {
         true => exp2(-((log2(rank) as i128 * 11 / 10) as i64)).max(1),
         false => 1,
@@ -97,9 +99,11 @@ fn simulate_splits(
 
 #[test]
 fn uniform_load_yields_five_regions_and_skewed_load_nine() {
+    let (uniform, skewed) = (cumulative_weights(false), cumulative_weights(true));
+    let per_request = false;
     // CockroachDB's last splits occur after 34 and 97 seconds.
-    assert_eq!(simulate_splits(&cumulative_weights(false), SEED, 120, false), (5, 35));
-    assert_eq!(simulate_splits(&cumulative_weights(true), SEED, 120, false), (9, 95));
+    assert_eq!(simulate_splits(&uniform, SEED, 120, per_request), (5, 35));
+    assert_eq!(simulate_splits(&skewed, SEED, 120, per_request), (9, 95));
 }
 
 #[test]
@@ -150,6 +154,7 @@ fn reports_why_no_split_helps() {
 
 #[test]
 fn size_split_picks_byte_median() {
+    // The arguments are `(key, bytes)` pairs and the size above which a region splits.
     assert_eq!(split_key_by_size(&[("a", 10), ("b", 10), ("c", 10), ("d", 10)], 30), Some("c"));
     assert_eq!(split_key_by_size(&[("a", 10), ("b", 10), ("c", 70)], 30), Some("c"));
     assert_eq!(split_key_by_size(&[("a", 90), ("b", 10), ("c", 10)], 30), Some("b"));

@@ -1,4 +1,7 @@
-//! Single and compound faults.
+//! Single and compound faults for the randomized Raft test.
+//!
+//! Probabilities are in parts per million. `lying_disk` names a node whose disk acknowledges syncs
+//! before they are durable; that node must never crash.
 
 use shardlab_base::{DelayDistribution, Duration, NodeId};
 use shardlab_raft::machine::Request;
@@ -16,6 +19,8 @@ impl SwarmRun {
     pub(super) fn inject_random_fault(&mut self) {
         let node = self.random_node();
         let all_nodes = || NodeSelector::AllExcept(vec![]);
+        // An arm's weight is the number of values that it matches. The remaining values, and those
+        // whose guard fails, fall through to clock drift or a single-message fault.
         match self.rng.below(31) {
             0 | 1 => {
                 let left = NodeSelector::Only(self.random_nodes());
@@ -71,7 +76,7 @@ impl SwarmRun {
                 let learners: Vec<NodeId> =
                     self.random_nodes().into_iter().filter(|it| !voters.contains(it)).collect();
                 if self.rng.bernoulli(300_000) {
-                    // An empty voter set is possible, and is rejected.
+                    // A no-op, as the sets are disjoint; the draw keeps existing seeds reproducible.
                     voters.retain(|it| !learners.contains(it));
                 }
                 for leader in self.leaders() {
@@ -120,7 +125,8 @@ impl SwarmRun {
                     1 => MessageFault::Duplicate,
                     _ => MessageFault::Delay(Duration::millis(400)),
                 };
-                self.world.inject_message_fault(from, to, 0, action, &mut self.events);
+                let in_flight_index = 0;
+                self.world.inject_message_fault(from, to, in_flight_index, action, &mut self.events);
             }
         }
         self.process_events();
@@ -188,6 +194,7 @@ impl SwarmRun {
         for _ in 0..100 {
             duplicated |= crash_follower && !duplicated && self.duplicate_first_chunk(leader, node);
             let incoming = self.world.machine(node).and_then(|it| it.node.incoming_snapshot());
+            // Wait until the follower has received this many bytes of the snapshot.
             let min_offset = if crash_follower { 100 * self.rng.between(1, 6) } else { 0 };
             if incoming.is_none_or(|it| it.offset < min_offset) {
                 self.run_for(Duration::micros(700));
@@ -212,8 +219,9 @@ impl SwarmRun {
         self.process_events();
     }
 
-    /// Corrupts a disk in a bare majority, then crashes that node again during its recovery write,
-    /// keeping an arbitrary subset of in-flight writes. A lagging node then campaigns.
+    /// Partitions off a minority so that it lags, and corrupts the disk of `node`, which is in the
+    /// majority. Restarts `node` and crashes it again during its recovery write, keeping an
+    /// arbitrary subset of in-flight writes. A lagging node then campaigns.
     fn crash_during_recovery(&mut self, node: NodeId) {
         let Some(leader) = self.leaders().pop().filter(|leader| *leader != node) else { return };
         let Some(replica) = self.world.machine(leader) else { return };
@@ -261,6 +269,7 @@ impl SwarmRun {
         let mut in_flight: Vec<_> =
             self.world.in_flight().filter(|(envelope, _)| is_on_link(envelope)).collect();
         in_flight.sort_by_key(|(envelope, _)| envelope.due);
+        // Only the final chunk carries `snapshot`, so this skips single-chunk transfers.
         let is_first_chunk = |message: &Message<TestPayload>| {
             matches!(message.body, Body::InstallSnapshot { offset: 0, snapshot: None, .. })
         };
